@@ -52,7 +52,14 @@ func CanRestart(s *kafka.Snapshot, ids []int32, o Options) (*RestartCheck, error
 	ids = sortedUnion(ids, nil)
 	for _, id := range ids {
 		mayBeVoter := f.Quorum.State == QuorumLost || f.Quorum.State == QuorumUnknown || f.Quorum.hasVoter(id)
-		if f.byID[id] == nil && !mayBeVoter {
+		switch {
+		case f.byID[id] != nil || mayBeVoter:
+		case f.Quorum.State == QuorumZooKeeper:
+			return nil, errkind.Invalid.Errorf("there is no broker %d; the cluster has %s. A KRaft controller cannot be "+
+				"checked during a migration, until all brokers have left ZooKeeper mode. Before you restart one, check that "+
+				"the other controllers are running and have caught up", id,
+				textutil.Brokers(slices.Sorted(maps.Keys(f.byID))))
+		default:
 			return nil, errkind.Invalid.Errorf("there is no broker or controller %d; the cluster has %s", id,
 				textutil.Brokers(slices.Sorted(maps.Keys(f.byID))))
 		}

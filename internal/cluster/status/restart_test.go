@@ -191,3 +191,9 @@ orders-0 replicas=1,2,3,4,5 isr=1,2,3 ends=1:9,4:9,5:9 `
 		})
 	}
 }
+
+// Brokers in ZooKeeper mode do not describe the KRaft controllers, even during a migration.
+func TestCanRestartCannotJudgeControllersDuringAMigration(t *testing.T) {
+	_, err := status.CanRestart(kafkatest.Snapshot(t, brokers+caughtUp+"\nzookeeper"), []int32{101}, status.Options{})
+	require.ErrorContains(t, err, "cannot be checked during a migration")
+}
