@@ -73,13 +73,21 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 			if _, ok := topicDefaults[key]; !ok && r.ResourceType == kmsg.ConfigResourceTypeTopic {
 				continue
 			}
+			var synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym
 			for _, layer := range layers {
 				if value, ok := layer.values[key]; ok {
-					out.Configs = append(out.Configs,
-						kmsg.DescribeConfigsResponseResourceConfig{Name: key, Value: new(value), Source: layer.source})
-					break
+					synonyms = append(synonyms,
+						kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{Name: key, Value: new(value), Source: layer.source})
 				}
 			}
+			if len(synonyms) == 0 {
+				continue
+			}
+			entry := kmsg.DescribeConfigsResponseResourceConfig{Name: key, Value: synonyms[0].Value, Source: synonyms[0].Source}
+			if req.IncludeSynonyms {
+				entry.ConfigSynonyms = synonyms
+			}
+			out.Configs = append(out.Configs, entry)
 		}
 		for i, entry := range out.Configs {
 			if !strings.HasPrefix(entry.Name, "observer.") {

@@ -42,6 +42,11 @@ func (c *Cluster) apiVersions() kmsg.Response {
 	if c.hasQuorum() {
 		resp.FinalizedFeaturesEpoch = time.Now().UnixMilli() / 500
 	}
+	if c.spec.ELR || c.spec.Unfinalized {
+		resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{
+			{Name: "eligible.leader.replicas.version", MaxVersion: 1},
+		}
+	}
 	if c.spec.ELR {
 		resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{
 			{Name: "eligible.leader.replicas.version", MinVersionLevel: 1, MaxVersionLevel: 1},

@@ -53,6 +53,8 @@ type Spec struct {
 	Version string
 	// ELR enables eligible leader replicas (KIP-966).
 	ELR bool
+	// Unfinalized makes the brokers advertise support for the ELR, as they do before an upgrade is finalized.
+	Unfinalized bool
 	// LogDirs is the number of log directories per broker, by default 1. Partition n is in directory n % LogDirs.
 	LogDirs int
 	// ObserverFile is the first content of observer.ids on every node; see [Cluster.WriteObserverFile].

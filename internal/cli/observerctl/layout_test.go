@@ -149,8 +149,8 @@ func TestProtectBalancesTheLeadersThatItMoves(t *testing.T) {
 
 func TestTheLayoutFollowsASwitchover(t *testing.T) {
 	withConsole(t, "east east east west west west", func(c console) {
-		c.SetDefault("min.insync.replicas", "1")
 		c.CreateTopic("orders", 1, []int32{1, 2, 3})
+		c.SetTopicConfig("orders", "min.insync.replicas", "1")
 		c.run(exit.Done, "protect --all --rack west --count 2")
 		for _, site := range []string{"west", "east"} {
 			c.run(exit.Done, "switchover --all --to "+site)

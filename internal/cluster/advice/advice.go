@@ -27,6 +27,8 @@ const (
 	Unregister Kind = "unregister"
 	// CheckControllerFiles compares the observer.ids files of the controllers with those of the brokers.
 	CheckControllerFiles Kind = "check-controller-files"
+	// StoreMinISR sets the cluster default of min.insync.replicas with kafka-configs.sh.
+	StoreMinISR Kind = "store-min-isr"
 	// ChooseObserver asks the operator to pick a broker as the observer, and then to run [Protect] with it.
 	ChooseObserver Kind = "choose-observer"
 )
@@ -89,7 +91,8 @@ type Targets struct {
 	Path string `json:"path,omitempty"`
 	// Note selects state that this tool has stored in the dynamic configuration, under observer.note.NAME.*.
 	Note string `json:"note,omitempty"`
-	// Via is the HOST:PORT of the broker to connect to. It is set if an earlier step may stop the bootstrap brokers.
+	// Via is the HOST:PORT of the broker to connect to. It is set if an earlier step may stop the bootstrap brokers,
+	// and for Kafka's own tools, which cannot use a context.
 	Via string `json:"via,omitempty"`
 	// Host is the machine to run the command on. If a [Salvage] step sets Brokers instead, it must be run on the host of
 	// each of those brokers.
@@ -115,6 +118,8 @@ type Targets struct {
 	Unthrottled bool `json:"unthrottled,omitempty"`
 	// Observers is the number of observers per partition, or 0 for the default.
 	Observers int `json:"observers,omitempty"`
+	// MinISR is the value that [StoreMinISR] sets.
+	MinISR int32 `json:"minIsr,omitempty"`
 }
 
 // Goal is what a procedure achieves.

@@ -99,6 +99,7 @@ const (
 	RelistsObservers       Effect = "relists-observers"
 	ObserversStayInSync    Effect = "observers-stay-in-sync"
 	DeletesInvalidKeys     Effect = "deletes-invalid-keys"
+	KeepsBrokersMinISR     Effect = "keeps-brokers-min-isr"
 	RemovesLagLimit        Effect = "unbounds-rpo"
 	UnfencesLeaders        Effect = "unfences-leaders"
 	AcceptsReplicas        Effect = "accepts-replicas"

@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strconv"
@@ -59,6 +60,11 @@ func (a arguments) roleChange(t Targets) arguments {
 // consents adds the flags with which the operator takes responsibility for an election.
 func (a arguments) consents(t Targets) arguments {
 	return a.flagIf(t.Fenced, "--fenced").flagIf(t.Revert, "--revert-failover")
+}
+
+// quoted returns the command line, quoted for a POSIX shell.
+func (a arguments) quoted() string {
+	return strings.Join(lo.Map(a, func(arg string, _ int) string { return textutil.ShellQuote(arg) }), " ")
 }
 
 func digits(ids []int32) []string {
@@ -164,8 +170,7 @@ func (s Step) arguments() arguments {
 // Instruction returns the step's command line, quoted for a POSIX shell, or the description of a manual step.
 func (s Step) Instruction(c Connection) string {
 	if args := s.Args(c); args != nil {
-		quoted := lo.Map(args, func(arg string, _ int) string { return textutil.ShellQuote(arg) })
-		return program + " " + strings.Join(quoted, " ")
+		return program + " " + arguments(args).quoted()
 	}
 
 	t := s.Targets
@@ -195,6 +200,11 @@ func (s Step) Instruction(c Connection) string {
 		return "kafka-cluster.sh unregister --id " + strings.Join(digits(t.Brokers), ",")
 	case CheckControllerFiles:
 		return "check observer.ids on controllers"
+	case StoreMinISR:
+		return command("kafka-configs.sh", "--alter", "--entity-type", "brokers", "--entity-default").
+			flag("--add-config", fmt.Sprint("min.insync.replicas=", t.MinISR)).
+			flag("--bootstrap-server", cmp.Or(strings.Join(c.Bootstrap, ","), t.Via)).
+			flag("--command-config", c.CommandConfig).quoted()
 	case ChooseObserver:
 		return "choose or add observer brokers"
 	}
@@ -241,7 +251,7 @@ var effectTexts = map[Effect]string{
 	EnablesDrain:         "start new brokers with empty disks; if they have new IDs, run status again",
 	ReplacesLostBrokers:  "rebuilds the replicas of the lost brokers",
 	FinishesDrain:        "finishes the drain, unless it is still running",
-	LowersMinISR:         "lowers min.insync.replicas of new topics too, until salvage restores it",
+	LowersMinISR:         "lowers min.insync.replicas, so new records have fewer copies until salvage restores it",
 	ReachesMinISR:        "or lower min.insync.replicas, which exceeds the replication factor",
 	AvoidsQuorumLoss:     "a restart would break the controller quorum",
 	ForcesQuorum:         "fence the lost nodes, stop a surviving controller, and run this on its host with --fenced",
@@ -257,6 +267,7 @@ var effectTexts = map[Effect]string{
 	RelistsObservers:       "makes the cluster's observers apply to these topics again",
 	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
 	DeletesInvalidKeys:     "deletes the keys that brokers ignore",
+	KeepsBrokersMinISR:     "makes the brokers' value the cluster default",
 	RemovesLagLimit:        "a failover can then lose any amount of data",
 	UnfencesLeaders:        "an isolated leader then acknowledges writes that a failover loses",
 	AcceptsReplicas:        "or add another observer broker; then run status again",

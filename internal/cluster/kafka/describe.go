@@ -41,6 +41,7 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 
 	features := reached.features
 	s := reached.snapshot()
+	s.CanEnableELR = features.supportsELR && !features.elr
 	if err := c.metadata(ctx, topics, s, c.anyBroker); err != nil {
 		return nil, err
 	}
@@ -270,6 +271,7 @@ func (c *Client) registry(ctx context.Context) (registry, error) {
 // features are the optional APIs that the cluster supports.
 type features struct {
 	kraft        bool
+	supportsELR  bool
 	elr          bool
 	strictMinISR bool
 	// metadataOffset is the offset of the last metadata record that a KRaft broker has applied.
@@ -303,8 +305,12 @@ func readFeatures(ctx context.Context, broker kmsg.Requestor) (features, error) 
 		return k.ApiKey == kmsg.Fetch.Int16() && k.MaxVersion < 16
 	})
 
+	const elrFeature = "eligible.leader.replicas.version"
+	f.supportsELR = slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+		return f.Name == elrFeature && f.MaxVersion > 0
+	})
 	f.elr = slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
-		return f.Name == "eligible.leader.replicas.version" && f.MaxVersionLevel > 0
+		return f.Name == elrFeature && f.MaxVersionLevel > 0
 	})
 	return f, nil
 }

@@ -47,13 +47,18 @@ type Snapshot struct {
 	// QuorumCommits reports that the quorum is not lost although NoController is set, because a broker has received new
 	// metadata meanwhile; see [Client.receivesMetadata].
 	QuorumCommits bool
-	Observers     Observers
+	// CanEnableELR reports that eligible leader replicas (KIP-966) are supported, but not enabled.
+	CanEnableELR bool
+	Observers    Observers
 	// Brokers lists the brokers that are registered or hold replicas, sorted by ID.
 	Brokers []Broker
 	// Topics are ordered by name.
 	Topics []Topic
 	// States maps the ID of each responsive broker to the state that it reports; see [Client.ReadStates].
 	States map[int32]BrokerState
+	// SavedUncommitted reports that brokers have saved files, and that [Client.CleanSince] proves that none of their
+	// records was committed. It is set by [Client.ReadStates].
+	SavedUncommitted bool
 	// Unconfirmed lists the nodes that look alive, but that [Client.InspectForRestart] has not seen following the active
 	// controller.
 	Unconfirmed []int32

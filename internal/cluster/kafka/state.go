@@ -49,6 +49,9 @@ type BrokerState struct {
 	Cordoned bool
 	// MinISR is the broker's default min.insync.replicas.
 	MinISR Value[int32]
+	// StaticMinISR is the min.insync.replicas in the broker's file, and StoredMinISR is the cluster default, which
+	// overrides it. Each is 0 if it is not set.
+	StaticMinISR, StoredMinISR int32
 	// FetchWait is the value of [FetchWaitKey].
 	FetchWait time.Duration
 	// ReceiveBuffer and SendBuffer are the bytes of [ReceiveBufferKey] and [SendBufferKey]: -1 for autotuning, and 0 if
@@ -146,6 +149,15 @@ func (c *Client) ReadStates(ctx context.Context, s *Snapshot) {
 	for t, p := range s.Partitions() {
 		p.RefusedBy = s.States[p.Leader].refused[PartitionID{Topic: t.Name, Partition: p.ID}]
 	}
+
+	saved := lo.FlatMap(lo.Values(s.States), func(b BrokerState, _ int) []SavedRecords { return b.Saved })
+	if len(saved) > 0 {
+		cleanSince := c.CleanSince(ctx, s)
+		s.SavedUncommitted = lo.EveryBy(saved, func(f SavedRecords) bool {
+			epoch, known := cleanSince[f.PartitionID]
+			return known && f.Epoch >= epoch && s.TopicOfFile(f.Topic, f.TopicID) == s.Topic(f.Topic)
+		})
+	}
 }
 
 // lastingState returns a broker's state, ignoring write rejections that end within [CatchUpWindow]. It polls until that
@@ -171,7 +183,7 @@ func (c *Client) brokerState(ctx context.Context, broker int32, moreKeys ...stri
 	ctx, cancel := context.WithTimeout(ctx, c.settings.Timeouts.request())
 	defer cancel()
 
-	req := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
+	req := &kmsg.DescribeConfigsRequest{IncludeSynonyms: true, Resources: []kmsg.DescribeConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		ResourceName: fmt.Sprint(broker),
 		ConfigNames: append([]string{
@@ -192,10 +204,16 @@ func (c *Client) brokerState(ctx context.Context, broker int32, moreKeys ...stri
 		}
 		for _, entry := range r.Configs {
 			entries[entry.Name] = lo.FromPtr(entry.Value)
+			for _, synonym := range entry.ConfigSynonyms {
+				entries[synonymKey(synonym.Name, synonym.Source)] = lo.FromPtr(synonym.Value)
+			}
 		}
 	}
 	return parseState(entries)
 }
+
+// synonymKey is the key under which parseState finds the value that one source gives to a setting.
+func synonymKey(name string, source kmsg.ConfigSource) string { return source.String() + ":" + name }
 
 func parseState(entries map[string]string) BrokerState {
 	milliseconds := func(key string) Value[time.Duration] {
@@ -225,6 +243,13 @@ func parseState(entries map[string]string) BrokerState {
 	if n, err := strconv.ParseInt(entries[MinISRKey], 10, 32); err == nil {
 		state.MinISR = Known(int32(n))
 	}
+
+	minISRFrom := func(source kmsg.ConfigSource) int32 {
+		n, _ := strconv.ParseInt(strings.TrimSpace(entries[synonymKey(MinISRKey, source)]), 10, 32)
+		return int32(n)
+	}
+	state.StaticMinISR = minISRFrom(kmsg.ConfigSourceStaticBrokerConfig)
+	state.StoredMinISR = minISRFrom(kmsg.ConfigSourceDynamicDefaultBrokerConfig)
 
 	state.ReceiveBuffer, _ = strconv.Atoi(entries[ReceiveBufferKey])
 	state.SendBuffer, _ = strconv.Atoi(entries[SendBufferKey])

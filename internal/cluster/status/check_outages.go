@@ -35,8 +35,9 @@ func checkBelowMinISR(f *facts) *Finding {
 	if topics := f.topicsWhere(func(p health.Partition) bool { return p.MinISR() > len(p.Replicas) }); len(topics) > 0 {
 		finding.advise(advice.AddReplicas, advice.Targets{Topics: topics}, advice.Forecast{Effect: advice.ReachesMinISR})
 	}
-	if targets, found := f.outage().MissedByFailover(); found {
-		finding.advise(advice.Failover, targets, advice.Forecast{Effect: advice.LowersMinISR})
+	if targets, found := f.outage().FailoverToISR(); found && len(f.unresponsive()) == 0 {
+		finding.advise(advice.Failover, targets,
+			advice.Forecast{Condition: advice.IfSiteLost, Lossless: true, Effect: advice.LowersMinISR})
 	}
 	return finding
 }

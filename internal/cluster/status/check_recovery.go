@@ -71,7 +71,7 @@ func summarizeRecovery(f *facts) string {
 		left = "consumer groups need your decision"
 	case open.Groups || open.Transactions:
 		left = "consumers may skip records, or hang"
-	case open.MissesRecords():
+	case missesCommitted(*open):
 		left = "acknowledged records may be missing"
 	case len(open.WrittenOff) > 0:
 		left = "lost brokers are not replaced yet"
@@ -79,6 +79,14 @@ func summarizeRecovery(f *facts) string {
 		left = "durability is lowered"
 	}
 	return whileWritesWork(f, left)
+}
+
+// missesCommitted is like [state.Outstanding.MissesRecords], but ignores saved files that are known to be harmless.
+func missesCommitted(open state.Outstanding) bool {
+	if open.SavedUncommitted {
+		open.Saved = nil
+	}
+	return open.MissesRecords()
 }
 
 // checkElectionDue finds an election that an interrupted command or a half-finished procedure still needs.

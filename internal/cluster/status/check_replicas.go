@@ -158,7 +158,7 @@ func checkObserverInISR(f *facts) *Finding {
 		"acks=all waits for the observers of %s: there are fewer full replicas than min.insync.replicas.")
 	onlyObservers := func(p health.Partition) bool { return p.HasLeader() && p.IsPrimaryCopy(p.Leader) }
 	finding.explainPartitions(f.partitionsWhere(onlyObservers),
-		"Only observers are in the ISR of %s, so there is no replica to fail over to.")
+		"Only observers are in the ISR of %s, so no other replica is known to have the latest records.")
 	return ifExplained(finding)
 }
 

@@ -121,6 +121,8 @@ var checks = [][]check{
 		{"role-unknown", Unknown, checkRoleUnknown, noRestart},
 		{"override-without-topic", Note, checkOverrideWithoutTopic, noRestart},
 		{"setting-invalid", Degraded, checkSettingInvalid, noRestart},
+		{"min-isr-overridden", Degraded, checkMinISROverridden, noRestart},
+		{"min-isr-not-stored", Note, checkMinISRNotStored, noRestart},
 		{"max-lag-ineffective", Note, checkMaxLagIneffective, noRestart},
 		{"rack-loss", Risk, checkRackLoss, noRestart},
 		{"quorum-placement", Risk, checkQuorumPlacement, noRestart},

@@ -44,6 +44,8 @@ type Outstanding struct {
 	Stale []int32 `json:"stale,omitempty"`
 	// Saved maps each broker to its saved files that are neither exported nor written off.
 	Saved map[int32][]kafka.SavedRecords `json:"saved,omitempty"`
+	// SavedUncommitted is set if the records in Saved are known to be uncommitted writes from a change of leader.
+	SavedUncommitted bool `json:"-"`
 	// Exports lists the exports that a salvage has not added to the report yet.
 	Exports []Export `json:"exports,omitempty"`
 	// Groups is set while consumer groups may skip records, and Transactions while transactions may hang.
@@ -98,6 +100,7 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Awaited:            state.Awaited(s),
 		Diverged:           len(Diverged(s)),
 		Saved:              unsettled(s, settled),
+		SavedUncommitted:   s.SavedUncommitted && !state.QuorumRecovered && len(state.TruncationOffsets) == 0,
 		Exports:            state.Exports,
 		Groups:             len(state.Rewinds.Held)+len(state.Rewinds.Late) > 0,
 		UndecidedGroups:    state.Rewinds.Undecided,

@@ -218,41 +218,37 @@ func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.E
 	return chosen, impact
 }
 
-// MissedByFailover finds the topics that were created after a failover to a site with fewer brokers than
-// min.insync.replicas. A failover lowers that setting per topic, so a new topic inherits the higher default and rejects
-// writes until the failover is repeated.
-func (o Outage) MissedByFailover() (targets advice.Targets, found bool) {
-	failoverLoweredMinISR := o.Recovery != nil && o.Recovery.Interrupted == nil && len(o.Recovery.MinISR) > 0
-	if !failoverLoweredMinISR || o.Leaderless.Count > 0 {
+// FailoverToISR returns the failover for partitions that are below min.insync.replicas although all their live replicas
+// are in sync, if the rest of their site is lost. It elects no leader, and only changes roles and lowers that setting.
+// This also applies to a topic that was created after a failover, and has inherited the higher default.
+func (o Outage) FailoverToISR() (targets advice.Targets, found bool) {
+	s := o.Snapshot
+	if o.Leaderless.Count > 0 || o.Recovery != nil && o.Recovery.Interrupted != nil {
 		return targets, false
 	}
 
-	for p := range health.Partitions(o.Snapshot) {
+	hasFailedOver := o.Recovery != nil && len(o.Recovery.MinISR) > 0
+	liveRacks := lo.Uniq(lo.FilterMap(s.Brokers, func(b kafka.Broker, _ int) (string, bool) { return b.Rack, b.Alive }))
+	isLastRack := len(liveRacks) == 1 && lo.SomeBy(s.Brokers, func(b kafka.Broker) bool { return b.Rack != liveRacks[0] })
+	for p := range health.Partitions(s) {
 		if p.State() != health.BelowMinISR {
 			continue
 		}
-
-		observers, full := lo.FilterReject(p.Replicas, func(id int32, _ int) bool { return p.IsObserver(id) })
-		if !lo.EveryBy(observers, p.IsOffline) || !lo.EveryBy(full, p.InISR) {
-			continue
-		}
-
-		targets.Topics = append(targets.Topics, p.Topic.Name)
-		for _, id := range full {
-			targets.Racks = append(targets.Racks, o.Snapshot.Broker(id).Rack)
+		absent := lo.Without(p.Replicas, p.ISR...)
+		isSiteLost := p.FullInSync() == 0 || isLastRack || hasFailedOver && lo.EveryBy(absent, p.IsObserver)
+		if isSiteLost && lo.EveryBy(absent, p.IsOffline) {
+			targets.Topics = append(targets.Topics, p.Topic.Name)
+			targets.Racks = lo.Union(targets.Racks, lo.Map(p.ISR, func(id int32, _ int) string { return s.Broker(id).Rack }))
 		}
 	}
-	if len(targets.Topics) == 0 || slices.Contains(targets.Racks, "") {
-		return targets, false
-	}
 
+	slices.Sort(targets.Racks)
 	targets.Topics = slices.Compact(targets.Topics)
-	targets.Racks = slices.Sorted(slices.Values(lo.Uniq(targets.Racks)))
-	// ZooKeeper mode has no per-topic observer lists, so a failover always applies to all topics.
-	if o.Snapshot.Observers.ZooKeeper {
+	// A first failover applies to all topics. So does every failover with ZooKeeper, which has only one observer list.
+	if !hasFailedOver || s.Observers.ZooKeeper {
 		targets.Topics = nil
 	}
-	return targets, true
+	return targets, len(targets.Racks) > 0 && targets.Racks[0] != "" && ExposedByFailover(s, targets.Racks) == nil
 }
 
 // DisableSteps suggests disabling a setting that stops writes. It returns up to two steps: one for the cluster default,
