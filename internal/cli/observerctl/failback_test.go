@@ -74,8 +74,8 @@ func TestFailbackRestoresTheRecordedLists(t *testing.T) {
 			before: lists{"racks": "east", "topic.orders.broker.ids": "3,4"},
 		},
 		{
-			name: "the observer.ids file, which status then advises storing", racks: sites, failovers: []string{"west"},
-			file: []int32{3, 4}, want: lists{"broker.ids": "3,4"},
+			name: "the observer.ids file applies again", racks: sites, failovers: []string{"west"},
+			file: []int32{3, 4}, want: lists{},
 		},
 		{
 			name: "a second failover", racks: zones, before: lists{"racks": "d"}, failovers: []string{"c,d"},

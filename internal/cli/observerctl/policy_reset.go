@@ -48,6 +48,7 @@ Requires the ACLs of 'observerctl promote'.`,
 			planReset := func(s *kafka.Snapshot, r operate.Request) (operate.Change, error) {
 				return operate.PlanReset(s, r.Topics, resettable[only], invalid)
 			}
+			o.checkPatch = operate.CheckFullPatch
 			return o.report(env, func(env *Env) error { return runChange(cmd.Context(), env, &o, planReset) })
 		},
 	}

@@ -32,6 +32,8 @@ type changeOptions struct {
 	timeout time.Duration
 	// distribute is the program that writes the observer.ids files, or empty.
 	distribute string
+	// checkPatch says whether the brokers' patch supports the command.
+	checkPatch func(*kafka.Snapshot) error
 }
 
 func (o *changeOptions) addFlags(cmd *cobra.Command) {
@@ -97,7 +99,7 @@ func addDistributeFlag(f *pflag.FlagSet, program *string) {
 
 // newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
-	o.shortTimeouts = true
+	o.shortTimeouts, o.checkPatch = true, operate.CheckPatch
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
 	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, "store the list in the cluster, instead of in the observer.ids files")
@@ -128,7 +130,7 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 	if err != nil {
 		return err
 	}
-	client, s, err := o.connectIf(ctx, env, operate.CheckPatch)
+	client, s, err := o.connectIf(ctx, env, o.checkPatch)
 	if err != nil {
 		return err
 	}
@@ -144,6 +146,9 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 		return errkind.Refused.Errorf("this list does not come from the observer.ids files; omit --distribute")
 	}
 	o.outcome.File = file
+	for i := range c.Undo {
+		c.Undo[i].Targets.Distribute = lo.Ternary(len(c.Undo[i].Targets.Topics) == 0, o.distribute, "")
+	}
 
 	store := operate.Files{Cluster: client, Snapshot: s, Distribute: distribute}
 	plan := c.Plan(client, store, o.request.Topics, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})

@@ -112,6 +112,8 @@ type Targets struct {
 	DefaultOnly bool `json:"defaultOnly,omitempty"`
 	// IgnoreFile stores a list in the cluster that has come from the observer.ids files.
 	IgnoreFile bool `json:"ignoreFile,omitempty"`
+	// Distribute is the program that writes the observer.ids files.
+	Distribute string `json:"distribute,omitempty"`
 	// Policy is the argument of 'policy'.
 	Policy string `json:"policy,omitempty"`
 	// Unthrottled also removes this tool's throttle from the copies that cannot be canceled.

@@ -54,7 +54,8 @@ func (a arguments) roleChange(t Targets) arguments {
 	for _, rack := range t.Racks {
 		a = a.flag("--rack", rack)
 	}
-	return a.flag("--topic", t.Topics...).flagIf(t.DefaultOnly, "--default-only").flagIf(t.IgnoreFile, "--ignore-file")
+	a = a.flag("--topic", t.Topics...).flagIf(t.DefaultOnly, "--default-only")
+	return a.flagIf(t.IgnoreFile, "--ignore-file").flag("--distribute", t.Distribute)
 }
 
 // consents adds the flags with which the operator takes responsibility for an election.
