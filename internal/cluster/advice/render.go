@@ -258,7 +258,7 @@ var effectTexts = map[Effect]string{
 	ForcesQuorum:         "fence the lost nodes, stop a surviving controller, and run this on its host with --fenced",
 	MovesLeadership:      "an in-sync replica takes over",
 	RestoresQuorum:       "a quorum needs a majority",
-	AddsControllers:      "see 'Restore redundancy'; until then, one failure loses the quorum again",
+	AddsControllers:      "see its step 5; until then, one failure loses the quorum again",
 
 	Unlists:                "removes this entry from the observer list",
 	AlignsFiles:            "writes the same list on all nodes; or promote instead, if that was your intention",
