@@ -58,7 +58,8 @@ func NewPromote(env *Env) *cobra.Command {
 		Use:   "promote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Promote observers into the ISR",
 		Long: `Remove brokers from the observer lists and wait until they have joined the ISRs. No records are lost. For
-partitions without a leader, use 'observerctl failover --elect-only' instead.
+partitions without a leader, use 'observerctl failover --elect-only' instead, or the manual steps of the minimal
+profile.
 
 Without --topic, all topics are affected. With --topic, the topic gets its own observer list, which overrides
 the cluster's default list.

@@ -48,7 +48,7 @@ Requires the ACLs of 'observerctl status'. --promote and --protect also require 
 those names.`,
 		Example: `  observerctl watch --bootstrap-server kafka-1:9092 --listen :9476
   observerctl watch --promote --dry-run
-  observerctl watch --promote --protect --state-dir /var/lib/observerctl`,
+  observerctl watch --promote --protect --state-dir /var/lib/observer-patch`,
 		Args: cobra.MatchAll(cobra.NoArgs, func(*cobra.Command, []string) error { return o.validate() }),
 		RunE: func(cmd *cobra.Command, _ []string) error { return runWatch(cmd.Context(), env, &o) },
 	}

@@ -144,13 +144,13 @@ func CostOf(s *kafka.Snapshot, c Change) Cost {
 	return cost
 }
 
-// AffectsReplicas reports whether c promotes or demotes any existing replica.
+// AffectsReplicas reports whether c promotes or demotes a replica of any partition that has a leader.
 func AffectsReplicas(s *kafka.Snapshot, c Change) bool {
 	for p := range health.Partitions(s) {
 		for _, broker := range p.Replicas {
 			promoted := c.joins(p, broker) && p.IsObserver(broker)
 			demoted := c.leaves(p, broker) && p.Under(c.After).IsObserver(broker)
-			if promoted || demoted {
+			if p.HasLeader() && (promoted || demoted) {
 				return true
 			}
 		}

@@ -22,6 +22,8 @@ const recheckDelay = 5 * time.Second
 // errObsolete reports that the second check of an action disagrees with the first.
 var errObsolete = errors.New("the cluster has changed since the scan")
 
+var errNoDistributor = errors.New("the list comes from the observer.ids files; start watch with --distribute")
+
 // act performs the next promotion or demotion. If the watcher is read-only or the action is blocked, act only writes a
 // log entry. It reports whether the [Journal] could be reconciled with the cluster.
 func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) {
@@ -50,6 +52,8 @@ func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) 
 	switch {
 	case err != nil:
 		w.logChange(subject, slog.LevelWarn, "blocked", "reason", err.Error())
+	case a == nil && w.acts() && s.Observers.UsesFile() && w.options.Distribute == nil: // say so before an outage
+		w.logChange(subject, slog.LevelWarn, "blocked", "reason", errNoDistributor.Error())
 	case a == nil:
 		delete(w.logged, subject)
 	case !w.acts():
@@ -72,7 +76,7 @@ func (w *Watcher) acts() bool { return w.options.Promote && w.journal.writable()
 // store returns where the updates go, or an error if this watcher cannot write there.
 func (w *Watcher) store(s *kafka.Snapshot, updates kafka.ConfigUpdates) (safety.Store, error) {
 	if _, changesFile := updates.File(); changesFile && w.options.Distribute == nil {
-		return nil, errors.New("the list comes from the observer.ids files; start watch with --distribute")
+		return nil, errNoDistributor
 	}
 	return operate.Files{Cluster: w.client, Snapshot: s, Distribute: w.options.Distribute}, nil
 }

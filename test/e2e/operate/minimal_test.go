@@ -127,8 +127,7 @@ func (m minimal) followPage(section string) {
 		words := strings.Fields(line[1])
 		if words[0] != "observerctl" {
 			out, err := m.Cluster.Node(4).RunTool(m.Context(), m.toolClass(words[0]), words[1:]...)
-			m.Logf("$ %s\n%s", line[1], out)
-			require.NoError(m, err)
+			require.NoError(m, err, "%s\n%s", line[1], out)
 			require.NotRegexp(m, `Error|Exception`, out) // some tools exit with 0 after an error
 			continue
 		}

@@ -16,8 +16,8 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -378,7 +378,8 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 	// operator cannot finish it until the quorum is recovered.
 	client.ReadStates(ctx, s)
 	if len(s.FullPatchBrokers()) == 0 && lo.SomeBy(lo.Values(s.States), kafka.BrokerState.LacksFullPatch) {
-		return nil, operate.CheckFullPatch(s)
+		return nil, errkind.Refused.Errorf("this needs the full profile of the patch; without it, restart a majority of "+
+			"the controllers on their own disks, as %s says", advice.Step{Kind: advice.HelpMinimal})
 	}
 
 	for _, b := range s.Brokers {
