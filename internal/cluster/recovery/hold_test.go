@@ -667,3 +667,19 @@ func TestAKilledFailoverDoesNotKeepOtherReplicasFromSaving(t *testing.T) {
 		assert.ElementsMatch(c.t, []int32{3, 4}, c.Partition(orders, 0).ISR)
 	})
 }
+
+func TestAGroupStaysProtectedAfterATemporaryError(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.loseReadRecords()
+		var failed atomic.Bool
+		c.edit = func(resp kmsg.Response) {
+			if r, ok := resp.(*kmsg.OffsetFetchResponse); ok && r.Groups[0].Group == "billing" && !failed.Swap(true) {
+				r.Groups[0].ErrorCode = kerr.CoordinatorLoadInProgress.Code
+			}
+		}
+
+		c.run(toWest(fenced))
+
+		assert.ErrorIs(c.t, c.CommitOffset("billing", orders, 0, 8, -1), kerr.UnknownMemberID)
+	})
+}

@@ -161,7 +161,7 @@ func (r Repair) Plan(ctx context.Context, except []string) ([]Group, error) {
 		if g.Members, err = r.members(ctx, *g); err != nil {
 			return err
 		}
-		if err = r.plan(ctx, g); len(g.Affected) == 0 {
+		if err = r.plan(ctx, g); err == nil && len(g.Affected) == 0 {
 			g.Subscribed = g.Subscribed && len(g.Members) == 0 // they stay, so Kafka rejects other commits
 			g.Members = nil
 		}
