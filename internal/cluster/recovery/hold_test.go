@@ -683,3 +683,24 @@ func TestAGroupStaysProtectedAfterATemporaryError(t *testing.T) {
 		assert.ErrorIs(c.t, c.CommitOffset("billing", orders, 0, 8, -1), kerr.UnknownMemberID)
 	})
 }
+
+// The first run is killed while a group waits for its transaction. The second one elects another topic too.
+func TestAWiderFailoverFailsIfItLeavesAWaitingGroupToASalvage(t *testing.T) {
+	withSites(t, func(c *sites) {
+		require.NoError(c.t, c.CommitOffset("billing", orders, 0, 8, -1))
+		require.NoError(c.t, c.newPayments(false).SendOffset("billing", orders, 0, 8))
+		c.loseEastWith(3)
+		narrow := fenced
+		narrow.Selection = []string{orders}
+		c.delayTransactionLog(c.failRequests)
+		c.fail(toWest(narrow))
+		c.Intercept(nil)
+
+		result, err := c.try(toWest(fenced))
+
+		require.False(c.t, result.HoldExpired)
+		assert.EqualValues(c.t, 8, c.CommittedOffset("billing", orders, 0))
+		assert.True(c.t, result.Recovery.Groups)
+		assert.ErrorContains(c.t, err, "not all consumer groups were rewound")
+	})
+}

@@ -318,6 +318,7 @@ func (plan *plan) record(stored *state.State, s *kafka.Snapshot) {
 	// Consumers may have read new records since an interrupted run admitted them, so its rewinds cannot be repeated.
 	isReadByGroups := func(e triage.Election) bool { return e.Topic != txn.StateTopic }
 	if stored.Rewinds.Admitted && slices.ContainsFunc(plan.possible, isReadByGroups) {
+		running.GroupsFailed = running.GroupsFailed || len(stored.Rewinds.Waiting) > 0
 		stored.Rewinds.Postpone()
 	}
 
