@@ -136,10 +136,12 @@ func (c *Cluster) resolveSettings(t *topic) {
 		t.leaseChanges++
 	}
 	t.byRack = false
-	// In Kafka, only the files of the leader and the active controller can keep a replica out of the ISR.
+	// The files of the leaders and of the controllers can keep a replica out of the ISR.
 	t.observerList, t.configured = nil, false
 	for _, n := range c.nodes {
-		if file := c.observerFileOf(n); file != nil && n.running {
+		leads := slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.Leader == n.id })
+		decides := leads || len(c.spec.Controllers) == 0 || slices.Contains(c.spec.Controllers, n.id)
+		if file := c.observerFileOf(n); file != nil && decides {
 			t.observerList, t.configured = lo.Union(t.observerList, file), true
 		}
 	}

@@ -55,6 +55,10 @@ func checkedFailback(s *kafka.Snapshot) (Switchover, error) {
 	}
 
 	restored := f.restored(s)
+	if restored.FilesDiffer() {
+		return Switchover{}, advice.Refusef("the observer.ids files would apply again, but they differ; " +
+			"write the same list on all nodes")
+	}
 	sw := newSwitchover(s, restored)
 	sw.Failback = true
 	for _, t := range s.Topics {

@@ -228,6 +228,9 @@ func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList,
 	c.Edits = append(c.Edits, Edit{Topic: topic, Before: before.Value, After: list})
 	if r.editsFile(s, topic) { // even if the list stays the same, because a controller's file may differ
 		maps.Copy(c.Updates, kafka.FileUpdates(list))
+		if s.Observers.FilesDiffer() {
+			c.note("The files differ now. Every broker in the new list becomes an observer on all nodes.")
+		}
 		return
 	}
 	if before.Stored && before.Value.Equal(list) {

@@ -22,8 +22,6 @@ const recheckDelay = 5 * time.Second
 // errObsolete reports that the second check of an action disagrees with the first.
 var errObsolete = errors.New("the cluster has changed since the scan")
 
-var errNoDistributor = errors.New("the list comes from the observer.ids files; start watch with --distribute")
-
 // act performs the next promotion or demotion. If the watcher is read-only or the action is blocked, act only writes a
 // log entry. It reports whether the [Journal] could be reconciled with the cluster.
 func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) {
@@ -34,26 +32,19 @@ func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) 
 	}
 
 	w.joins = w.joins.update(s, time.Now())
-	if own := w.journal.state.unfinishedIn(s); own != nil && w.acts() {
-		if err := w.redistribute(ctx, s, *own); err != nil && ctx.Err() == nil {
-			w.logChange(subject, slog.LevelError, "blocked", "reason", err.Error())
-		}
-		return false
-	}
-	w.filesDifferSince = time.Time{}
-
 	var a *action
 	err := w.reconcile(s)
 	reconciled = err == nil
 	if reconciled {
 		a, err = decide(w.policy(s))
 	}
+	if reconciled && a == nil && w.acts() {
+		err = cmp.Or(w.redistribute(ctx, s), err)
+	}
 
 	switch {
 	case err != nil:
 		w.logChange(subject, slog.LevelWarn, "blocked", "reason", err.Error())
-	case a == nil && w.acts() && s.Observers.UsesFile() && w.options.Distribute == nil: // say so before an outage
-		w.logChange(subject, slog.LevelWarn, "blocked", "reason", errNoDistributor.Error())
 	case a == nil:
 		delete(w.logged, subject)
 	case !w.acts():
@@ -73,40 +64,9 @@ func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) 
 
 func (w *Watcher) acts() bool { return w.options.Promote && w.journal.writable() }
 
-// store returns where the updates go, or an error if this watcher cannot write there.
-func (w *Watcher) store(s *kafka.Snapshot, updates kafka.ConfigUpdates) (safety.Store, error) {
-	if _, changesFile := updates.File(); changesFile && w.options.Distribute == nil {
-		return nil, errNoDistributor
-	}
-	return operate.Files{Cluster: w.client, Snapshot: s, Distribute: w.options.Distribute}, nil
-}
-
-// redistribute writes the list of an earlier action again. It waits for recheckDelay first, because an operator may be
-// in the middle of a change.
-func (w *Watcher) redistribute(ctx context.Context, s *kafka.Snapshot, a action) error {
-	w.filesDifferSince = cmp.Or(w.filesDifferSince, time.Now())
-	if time.Since(w.filesDifferSince) < recheckDelay {
-		return nil
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
-	defer cancel()
-	list, _ := a.Updates.File()
-	a.Updates, a.Reason = kafka.FileUpdates(list), "the observer.ids files differ"
-	store, err := w.store(s, a.Updates)
-	if err != nil {
-		return err
-	}
-	err = safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates, Store: store}, nil, func(*kafka.Snapshot) error {
-		return w.commit(w.journal.state, event{name: eventRedistribute, action: a})
-	})
-	w.filesDifferSince = time.Time{}
-	return err
-}
-
 func (w *Watcher) policy(s *kafka.Snapshot) policy {
 	return policy{
-		s:             s,
+		s:             w.journal.state.ignoringStaleFiles(s),
 		state:         w.journal.state,
 		cooldownStart: time.Now().Add(-w.options.Cooldown),
 		joins:         w.joins,

@@ -83,10 +83,32 @@ func TestADistributionThatEndsHalfwayIsRepeated(t *testing.T) {
 				f.run(time.Second, "promote", 3)
 
 				f.reachable, f.end = allNodes, func(context.Context) error { return nil }
-				f.run(time.Minute, "promote redistribute promoted", 3, 4)
+				f.run(time.Minute, "promote failed promote promoted", 3, 4)
 			})
 		})
 	}
+}
+
+func TestAControllerThatWasMissedGetsTheFileLater(t *testing.T) {
+	withFiles(t, func(f *files) {
+		f.Kill(1, 2)
+		f.reachable = []int32{3, 4, 5}
+		f.run(time.Second, "promote promoted", 3)
+
+		f.reachable = allNodes
+		f.run(time.Minute, "promote promoted redistribute", 3, 4)
+	})
+}
+
+func TestAFileThatCannotBeWrittenBlocksNoOtherPromotion(t *testing.T) {
+	withFiles(t, func(f *files) {
+		f.CreateTopic("payments", 1, []int32{1, 2, 3, 5})
+		f.Kill(1, 2)
+		f.reachable = lo.Without(allNodes, 4)
+		f.end = func(context.Context) error { return errors.New("disk full") }
+		f.run(15*time.Second, "promote promoted promote promoted", 3, 4)
+		assert.ElementsMatch(f, []int32{3, 5}, f.Partition("payments", 0).ISR)
+	})
 }
 
 func TestAnOperatorsOwnListIsNotOverwritten(t *testing.T) {

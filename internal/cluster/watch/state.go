@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 )
@@ -90,25 +88,6 @@ func (st state) revertsUnknownPromotion() bool {
 	return st.Pending.Reverts < 0 || st.Pending.Reverts >= len(st.Promotions)
 }
 
-// unfinishedIn returns the watcher's latest change of the observer.ids files, if some brokers have its list and the
-// others have an earlier one. The distribution has then failed halfway, or a broker was offline during it.
-func (st state) unfinishedIn(s *kafka.Snapshot) *action {
-	if !s.Observers.FilesDiffer() || st.Cluster != s.ClusterID {
-		return nil
-	}
-
-	var latest *action
-	var known []kafka.ObserverList
-	for _, a := range append(lo.ToSlicePtr(st.Promotions), st.Pending) {
-		if list, found := lo.FromPtr(a).Updates.File(); found {
-			previous, _ := a.Previous.File()
-			latest, known = a, append(known, previous, list)
-		}
-	}
-	isKnown := func(list kafka.ObserverList) bool { return slices.ContainsFunc(known, list.Equal) }
-	return lo.Ternary(lo.EveryBy(lo.Values(s.Observers.Files), isKnown), latest, nil)
-}
-
 func (st state) begin(a action, now time.Time) state {
 	st.Pending = &a
 	st.PendingSince = now
@@ -151,6 +130,7 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		return st, nil, nil
 	}
 
+	s = st.ignoringStaleFiles(s)
 	switch {
 	case st.Pending == nil:
 	case s.Observers.Reflects(st.Pending.Updates):
@@ -164,7 +144,7 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		st.Pending = nil
 		a.Reason = "the configuration does not reflect the request"
 		events = append(events, event{name: eventFailed, action: a})
-		if !s.Observers.Reflects(a.Previous) { // somebody else has changed the list
+		if !s.Observers.Reflects(a.Previous) && !s.Observers.FilesDiffer() { // somebody else has changed the list
 			st.Overridden = append(slices.Clip(st.Overridden), a.Broker)
 		}
 	}

@@ -51,8 +51,8 @@ type Watcher struct {
 	client  *kafka.Client // nil after a failed scan
 	journal *Journal
 	joins   joins
-	// filesDifferSince is when a scan first saw the present difference between the observer.ids files, or zero.
-	filesDifferSince time.Time
+	// redistributeAt is when the observer.ids files are next written again, or zero if they need not be.
+	redistributeAt time.Time
 	changeLog
 
 	// While Watcher.protecting is true, only the background goroutine may access the protector.
