@@ -96,6 +96,7 @@ linters:
             - observer-patch/internal/patch
             - observer-patch/internal/errkind
             - observer-patch/internal/safefs
+            - observer-patch/internal/stall
             - observer-patch/internal/textutil
         sentinel:
           files: ["**/internal/sentinel/**", "!$test"]

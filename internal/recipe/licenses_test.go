@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 	"testing/fstest"
 
@@ -115,7 +116,7 @@ func TestLicensesOfDownloadedLibraries(t *testing.T) {
 			component, found := lo.Find(*bom.Components, func(c cdx.Component) bool { return c.BOMRef == ref })
 			require.True(t, found)
 			assert.Equal(t, test.want, component.Licenses)
-			assert.Equal(t, test.want == nil, lo.Contains(result.Unlicensed, ref))
+			assert.Equal(t, test.want == nil, slices.Contains(result.Unlicensed, ref))
 		})
 	}
 }

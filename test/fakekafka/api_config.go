@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -132,7 +131,11 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		add("time.ms", fmt.Sprint(c.brokerTime().UnixMilli()))
 	}
 	isMinimal := slices.Contains(c.spec.Minimal, b.id)
-	add("node.profile", lo.Ternary(isMinimal, "minimal", "full"))
+	profile := "full"
+	if isMinimal {
+		profile = "minimal"
+	}
+	add("node.profile", profile)
 	if file := c.observerFileOf(b); file != nil {
 		add("node.file", strings.ReplaceAll(fmt.Sprint(file), " ", ", "))
 	}

@@ -196,5 +196,8 @@ func (c *Cluster) WriteObserverFile(observers []int32, nodes ...int32) {
 
 // observerFileOf returns nil if the node has no observer.ids file.
 func (c *Cluster) observerFileOf(n *node) []int32 {
-	return lo.FromPtrOr(n.observerFile, c.spec.ObserverFile)
+	if n.observerFile == nil {
+		return c.spec.ObserverFile
+	}
+	return *n.observerFile
 }

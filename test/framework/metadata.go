@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -71,7 +70,10 @@ func (f Fixture) ObserverState(broker int32) map[string]string {
 		require.True(f, c.ReadOnly, c.Name)
 		state[strings.TrimPrefix(c.Name, "observer.state.")] = *c.Value
 	}
-	return lo.OmitByKeys(state, []string{"time.ms", "node.profile", "node.file"})
+	for _, key := range []string{"time.ms", "node.profile", "node.file"} {
+		delete(state, key)
+	}
+	return state
 }
 
 // Create creates a topic with one partition. Each setting is NAME=VALUE.

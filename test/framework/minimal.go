@@ -15,8 +15,8 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// StartMinimal is like [StartVersion], but uses the minimal profile of the patch, which reads the observer list from the file
-// observer.ids. It writes the observers to that file on every node.
+// StartMinimal is like [StartVersion], but uses the minimal profile of the patch, which reads the observer list from
+// the file observer.ids. It writes the observers to that file on every node.
 func StartMinimal(t *testing.T, version string, spec localkafka.Spec, observers ...int32) Fixture {
 	t.Helper()
 	spec.Classpath = PatchedWith(t, version, versions.Minimal).Patched

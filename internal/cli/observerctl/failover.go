@@ -131,8 +131,9 @@ groups, WRITE on all transactional IDs, and the ACLs of 'observerctl status'.`,
 				return err
 			}
 
-			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen recovery.Operator) (err error) {
+			return o.run(cmd.Context(), env, args, func(c *kafka.Client, s *kafka.Snapshot, screen recovery.Operator) error {
 				request.Options = o.request
+				var err error
 				var result failover.Result
 				if electOnly {
 					result, err = failover.Elect(cmd.Context(), c, s, request, screen)

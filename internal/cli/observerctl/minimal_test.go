@@ -101,10 +101,16 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 				require.NoError(c.t, os.Rename(export, "export"))
 
 				c.forbidChanges()
-				for _, line := range needFullPatch {
-					c.run(exit.Refused, line, lo.Ternary(test.spec.Stock == nil, "minimal profile", "stock jars"))
+				reason, code := "minimal profile", exit.Done
+				if test.spec.Stock != nil {
+					reason = "stock jars"
 				}
-				code := lo.Ternary(test.verdict == status.OK, exit.Done, exit.Failed)
+				if test.verdict != status.OK {
+					code = exit.Failed
+				}
+				for _, line := range needFullPatch {
+					c.run(exit.Refused, line, reason)
+				}
 				c.run(code, "status --can-restart 2")
 
 				report := c.status(code)

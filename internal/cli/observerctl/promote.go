@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -103,7 +102,8 @@ func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra
 	o.shortTimeouts, o.checkPatch = true, operate.CheckPatch
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
-	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false, "store the list in the cluster, instead of in the observer.ids files")
+	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false,
+		"store the list in the cluster, instead of in the observer.ids files")
 	addDistributeFlag(cmd.Flags(), &o.distribute)
 	cmd.MarkFlagsMutuallyExclusive("distribute", "ignore-file")
 	cmd.Args = func(_ *cobra.Command, args []string) error {
@@ -147,8 +147,10 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 		return errkind.Refused.Errorf("this list does not come from the observer.ids files; omit --distribute")
 	}
 	o.outcome.File = file
-	for i := range c.Undo {
-		c.Undo[i].Targets.Distribute = lo.Ternary(len(c.Undo[i].Targets.Topics) == 0, o.distribute, "")
+	for i, step := range c.Undo {
+		if len(step.Targets.Topics) == 0 {
+			c.Undo[i].Targets.Distribute = o.distribute
+		}
 	}
 
 	store := operate.Files{Cluster: client, Snapshot: s, Distribute: distribute}
@@ -197,8 +199,12 @@ func printFileChange(env *Env, c *operate.FileChange) {
 	if c == nil {
 		return
 	}
-	fmt.Fprintf(env.Out, "new content of observer.ids: %s\norder of the nodes: %s\n", cmp.Or(c.Content, "an empty line"),
-		lo.Ternary(c.ControllersFirst, "the controllers, and then the brokers", "the brokers, and then the controllers"))
+	order := "the brokers, and then the controllers"
+	if c.ControllersFirst {
+		order = "the controllers, and then the brokers"
+	}
+	fmt.Fprintf(env.Out, "new content of observer.ids: %s\n", cmp.Or(c.Content, "an empty line"))
+	fmt.Fprintf(env.Out, "order of the nodes: %s\n", order)
 	if len(c.Unreachable) > 0 {
 		fmt.Fprintf(env.Out, "The list cannot be confirmed on %s. Write the file there before the next start.\n",
 			textutil.Brokers(c.Unreachable))

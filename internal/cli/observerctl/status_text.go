@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/samber/lo"
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/advice"
@@ -72,7 +71,10 @@ func writeRestartCheck(w io.Writer, c *status.RestartCheck) error {
 func formatSettings(o status.ObserverSettings) string {
 	list := "not set"
 	if o.Set || o.FromFile {
-		list = kafka.NewObserverList(o.Brokers, o.Racks).String() + lo.Ternary(o.FromFile, " (observer.ids)", "")
+		list = kafka.NewObserverList(o.Brokers, o.Racks).String()
+	}
+	if o.FromFile {
+		list += " (observer.ids)"
 	}
 
 	text := fmt.Sprintf("observers: %s   promotion: %s", list, o.Promotion)

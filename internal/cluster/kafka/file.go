@@ -11,8 +11,8 @@ import (
 // The observer list has a second place besides the cluster's configuration: the observer.ids file on each node. The
 // minimal profile of the patch has only that file, and the full profile uses it while no default list is stored.
 
-// FileKey stands for the observer.ids files in [ConfigUpdates], so that a plan describes a change of either place in the
-// same way. Its value is a comma-separated list of broker IDs. Kafka cannot store it; see operate.Files.
+// FileKey stands for the observer.ids files in [ConfigUpdates], so that a plan describes a change of either place in
+// the same way. Its value is a comma-separated list of broker IDs. Kafka cannot store it; see operate.Files.
 const FileKey = "file:observer.ids"
 
 // nodeStateKey selects the entries with a broker's profile and file; see ObserverState.describeNode.
@@ -69,7 +69,9 @@ func (u ConfigUpdates) File() (list ObserverList, found bool) {
 }
 
 // Defaults returns the updates to the cluster's configuration.
-func (u ConfigUpdates) Defaults() ConfigUpdates { return lo.OmitByKeys(u, []string{FileKey}) }
+func (u ConfigUpdates) Defaults() ConfigUpdates {
+	return lo.PickBy(u, func(key string, _ *string) bool { return key != FileKey })
+}
 
 // IsOnlyFile reports whether the updates change the observer.ids files and nothing else, so that they need no ACL.
 func (u ConfigUpdates) IsOnlyFile() bool { return len(u) == 1 && u[FileKey] != nil }

@@ -306,7 +306,7 @@ func (o *Observers) Sets(topic string, setting Setting) bool {
 // Exempt reports whether the topic is intentionally unprotected: its own observer count is 0.
 func (o *Observers) Exempt(topic string) bool { return o.Own(topic).Count == Known(0) }
 
-// Of returns the effective settings of a topic. If no list is stored for it, the list comes from the observer.ids files.
+// Of returns the effective settings of a topic. If no list is stored, it comes from the observer.ids files.
 func (o *Observers) Of(topic string) ObserverSettings {
 	defaults := o.defaults
 	defaults.List = o.defaultList

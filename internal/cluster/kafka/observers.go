@@ -52,7 +52,10 @@ func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooK
 		b.OutdatedSettings = b.Outdated && !SameSettings(view.config, common)
 	}
 
-	s.Observers = ParseObservers(common, zooKeeper).WithFiles(lo.Ternary(usesFiles, files, nil))
+	s.Observers = ParseObservers(common, zooKeeper)
+	if usesFiles {
+		s.Observers = s.Observers.WithFiles(files)
+	}
 	return nil
 }
 
@@ -61,7 +64,7 @@ type observerView struct {
 	nodeState
 	broker int32
 	config map[string]string
-	// hidden is set if the broker redacts the values, as one without the full patch does for all keys that it does not know.
+	// hidden is set if the broker redacts the values, because it lacks the full patch and does not know the keys.
 	hidden bool
 	err    error
 }

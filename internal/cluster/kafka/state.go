@@ -83,7 +83,7 @@ func (b BrokerState) Reported() bool { return b.Generation > 0 && !b.minimal }
 // LacksFullPatch reports whether the broker is known to run unpatched jars or the minimal profile.
 func (b BrokerState) LacksFullPatch() bool { return b.Answered && !b.Reported() }
 
-// PatchedBrokers returns the brokers that are known to run either profile of the patch, and those that are known not to.
+// PatchedBrokers returns the brokers that are known to run either profile, and those that are known not to.
 func (s *Snapshot) PatchedBrokers() (with, without []int32) {
 	with = s.BrokersWhere(func(b Broker) bool { return b.Minimal || s.States[b.ID].Generation > 0 })
 	without = s.BrokersWhere(func(b Broker) bool {

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
@@ -38,8 +36,11 @@ func (w ISRWait) limit(ctx context.Context, wait func(context.Context) error) er
 // has specified. An empty list means all topics.
 func (c Change) Plan(client *kafka.Client, store safety.Store, named []string, wait ISRWait) *Plan {
 	progress := func(left int) {
-		wait.Progress(lo.Ternary(left == 0, "waiting for the brokers to report the new list",
-			"waiting for the ISRs of "+textutil.Count(left, "partition")))
+		if left == 0 {
+			wait.Progress("waiting for the brokers to report the new list")
+			return
+		}
+		wait.Progress("waiting for the ISRs of " + textutil.Count(left, "partition"))
 	}
 
 	plan := planToStore(client, safety.Plan{Config: c.Updates, Store: store}, named)

@@ -55,7 +55,10 @@ func Program(name string, timeout time.Duration) (Distributor, error) {
 	return func(parent context.Context, c FileChange) error {
 		ctx, cancel := context.WithTimeout(parent, timeout)
 		defer cancel()
-		order := lo.Ternary(c.ControllersFirst, "controllers-first", "brokers-first")
+		order := "brokers-first"
+		if c.ControllersFirst {
+			order = "controllers-first"
+		}
 		cmd := exec.CommandContext(ctx, path, c.Content, order)
 
 		// Kill its children too. One that continued could overwrite a later list.
@@ -73,7 +76,7 @@ func Program(name string, timeout time.Duration) (Distributor, error) {
 			err = Interruption(parent.Err())
 		}
 		if lines := strings.Split(strings.TrimSpace(string(output)), "\n"); lines[0] != "" {
-			err = fmt.Errorf("%w: %s", err, textutil.Sanitize(strings.Join(lo.Subset(lines, -3, 3), "; ")))
+			err = fmt.Errorf("%w: %s", err, textutil.Sanitize(strings.Join(lines[max(0, len(lines)-3):], "; ")))
 		}
 		return fmt.Errorf("%s has failed, so the nodes may have different lists: %w", name, err)
 	}, nil

@@ -285,3 +285,11 @@ func ListGroups(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) []
 		return lo.Map(groups, func(g kmsg.ListGroupsResponseGroup, _ int) string { return g.Group })
 	})...)
 }
+
+// DirIfExporting returns the export directory, or "" if the operator has chosen to skip the export.
+func (r *Run) DirIfExporting() string {
+	if r.SkipExport {
+		return ""
+	}
+	return r.Dir
+}

@@ -100,7 +100,7 @@ func (r *Run) ConcludeTransactions(
 		Fenced:       txn.IDs(producers.Fenced),
 		Denied:       txn.IDs(producers.Denied),
 	}
-	stuck := lo.Compact(lo.Map(open, func(o txn.Open, _ int) string { return o.Stuck }))
+	stuck := lo.FilterMap(open, func(o txn.Open, _ int) (string, bool) { return o.Stuck, o.Stuck != "" })
 	done.Stuck = lo.Uniq(lo.Without(stuck, done.Fenced...))
 	done.Unfenced = lo.Without(txn.IDs(producers.Pending), done.Stuck...)
 	incomplete := !search.IsComplete() || len(done.Unfenced)+len(pending.Unsearched) > 0

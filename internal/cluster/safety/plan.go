@@ -115,7 +115,8 @@ func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 // returns nil and true.
 func (p Plan) scope() (topics []string, harmless bool) {
 	for key := range p.Config {
-		if setting := kafka.SettingOf(key); key == kafka.FileKey || setting == kafka.SettingIDs || setting == kafka.SettingRacks {
+		setting := kafka.SettingOf(key)
+		if key == kafka.FileKey || setting == kafka.SettingIDs || setting == kafka.SettingRacks {
 			return nil, false
 		}
 	}

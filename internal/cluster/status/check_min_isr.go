@@ -4,8 +4,6 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -36,7 +34,10 @@ func checkMinISRNotStored(f *facts) *Finding {
 // state, so the finding says how to confirm that. A failover never changes the default, but only single topics.
 func checkMinISROverridden(f *facts) *Finding {
 	brokers, value := f.brokersWithMinISR(func(b kafka.BrokerState) int32 {
-		return lo.Ternary(b.StoredMinISR > 0, b.StaticMinISR, 0)
+		if b.StoredMinISR == 0 {
+			return 0
+		}
+		return b.StaticMinISR
 	})
 	topics := f.topicsWhere(func(p health.Partition) bool {
 		return inheritsLowerMinISR(p, value) && !f.exempt(p)

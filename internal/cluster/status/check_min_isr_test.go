@@ -1,6 +1,7 @@
 package status_test
 
 import (
+	"cmp"
 	"testing"
 
 	"github.com/samber/lo"
@@ -43,7 +44,7 @@ func TestDefaultMinISR(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			s := kafkatest.Snapshot(t, brokers+caughtUp+test.change)
-			effective := kafka.Known(lo.CoalesceOrEmpty(test.dynamic, test.stored, test.static))
+			effective := kafka.Known(cmp.Or(test.dynamic, test.stored, test.static))
 			s.CanEnableELR = test.canEnableELR
 			s.Topics[0].MinISR, s.Topics[0].OwnMinISR = effective, test.ownValue
 			for id, state := range s.States {
@@ -54,9 +55,14 @@ func TestDefaultMinISR(t *testing.T) {
 			report := status.NewReport(s, status.Options{})
 
 			found := lo.Intersect(report.Findings.IDs(), []status.ID{overridden, notStored})
-			assert.ElementsMatch(t, lo.Compact([]status.ID{test.finding}), found)
+			assert.ElementsMatch(t, lo.Without([]status.ID{test.finding}, ""), found)
 			assert.Equal(t, test.finding == overridden, report.Verdict == status.Degraded, report.Headline)
-			assert.Equal(t, test.advised, lo.FirstOrEmpty(advisedSteps(report, advice.StoreMinISR)).Targets.MinISR)
+			assert.Equal(t, test.advised, firstAdvised(report, advice.StoreMinISR).Targets.MinISR)
 		})
 	}
+}
+
+// firstAdvised returns the zero step if the report advises no step of that kind.
+func firstAdvised(report *status.Report, kind advice.Kind) advice.Step {
+	return append(advisedSteps(report, kind), advice.Step{})[0]
 }

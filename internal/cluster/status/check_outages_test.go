@@ -3,7 +3,6 @@ package status_test
 import (
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/cluster/advice"
@@ -37,7 +36,7 @@ func TestFailoverBelowMinISR(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			report := status.NewReport(kafkatest.Snapshot(t, test.cluster), status.Options{})
 
-			step := lo.FirstOrEmpty(advisedSteps(report, advice.Failover))
+			step := firstAdvised(report, advice.Failover)
 			assert.Equal(t, advice.Targets{Racks: test.racks}, step.Targets)
 			if test.racks != nil {
 				assert.Equal(t, advice.StartBrokers, report.Advice[0].Steps[0].Kind, "the safest advice comes first")

@@ -188,7 +188,8 @@ func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
 			observers, _ := f.replicasWhere(func(p health.Partition, id int32) bool {
 				return p.HasNoSpareReplica() && p.IsObserver(id)
 			})
-			addRemedy(finding, "Run %s first, and demote afterwards.", advice.Step{Kind: advice.Promote, Targets: onBrokers(observers...)})
+			addRemedy(finding, "Run %s first, and demote afterwards.",
+				advice.Step{Kind: advice.Promote, Targets: onBrokers(observers...)})
 		case len(ids) == 1 && f.canAddSpareTo(topic):
 			addRemedy(finding, "%s adds one.", advice.Step{Kind: advice.Protect, Targets: f.topicsToProtect()})
 		case f.snapshot.Observers.Sets(topic, kafka.SettingPromotion):

@@ -125,7 +125,8 @@ func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error
 	if err != nil {
 		return err
 	}
-	err = safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates, Store: store}, nil, func(second *kafka.Snapshot) error {
+	plan := safety.Plan{Config: a.Updates, Store: store}
+	err = safety.ApplyIf(ctx, w.client, plan, nil, func(second *kafka.Snapshot) error {
 		again, _ := decide(w.policy(second))
 		if again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
 			return errObsolete

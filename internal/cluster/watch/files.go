@@ -15,9 +15,9 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-// Unlike the cluster's configuration, the observer.ids files do not catch up by themselves. A node keeps a stale list if
-// it was down during a change, or if the distribution has missed it. The watcher keeps acting on its own list then, and
-// writes that list again when it has nothing else to do.
+// Unlike the cluster's configuration, the observer.ids files do not catch up by themselves. A node keeps a stale list
+// if it was down during a change, or if the distribution has missed it. The watcher keeps acting on its own list then,
+// and writes that list again when it has nothing else to do.
 
 // redistributePause is the time between two attempts to write the same list.
 const redistributePause = 30 * time.Second
@@ -32,24 +32,27 @@ func (w *Watcher) store(s *kafka.Snapshot, updates kafka.ConfigUpdates) (safety.
 	return operate.Files{Cluster: w.client, Snapshot: s, Distribute: w.options.Distribute}, nil
 }
 
-// ownFile returns the latest promotion that has taken effect through the files. It returns nil if there is none, or if a
-// broker has a list that is not the watcher's, so that an operator must have written it.
+// ownFile returns the latest promotion that has taken effect through the files. It returns nil if there is none, or
+// if a broker has a list that is not the watcher's, so that an operator must have written it.
 func (st state) ownFile(s *kafka.Snapshot) (latest *action) {
 	var known []kafka.ObserverList
-	for _, a := range append(lo.ToSlicePtr(st.Promotions), st.Pending) {
-		list, found := lo.FromPtr(a).Updates.File()
+	for i, a := range append(slices.Clip(st.Promotions), lo.FromPtr(st.Pending)) {
+		list, found := a.Updates.File()
 		if !found {
 			continue
 		}
 		previous, _ := a.Previous.File()
 		known = append(known, previous, list)
-		if a != st.Pending || a.Verb == promote && !isOutOfISR(s, a.Broker, list) {
-			latest = a
+		if i < len(st.Promotions) || a.Verb == promote && !isOutOfISR(s, a.Broker, list) {
+			latest = &a
 		}
 	}
 
 	isKnown := func(list kafka.ObserverList) bool { return slices.ContainsFunc(known, list.Equal) }
-	return lo.Ternary(s.Observers.UsesFile() && lo.EveryBy(lo.Values(s.Observers.Files), isKnown), latest, nil)
+	if !s.Observers.UsesFile() || !lo.EveryBy(lo.Values(s.Observers.Files), isKnown) {
+		return nil
+	}
+	return latest
 }
 
 // isOutOfISR reports whether a partition with a leader lacks the broker, although the files' new list would admit it.

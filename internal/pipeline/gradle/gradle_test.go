@@ -95,7 +95,7 @@ func TestFindJDK(t *testing.T) {
 		{name: "versions compare as numbers", installed: "8.10.2", wantJDK: 21},
 		{name: "an older Gradle is untested", installed: "8.8", wantErr: "needs 8.9 to 9.x"},
 		{name: "the next major version is untested", installed: "10.0.0-rc-1", wantErr: "needs 8.9 to 9.x"},
-		{name: "an old wrapper cannot run without JDK 17", wrapper: "8.2.1", only21: true, wantErr: "8.2.1, which is too old"},
+		{name: "an old wrapper needs JDK 17", wrapper: "8.2.1", only21: true, wantErr: "8.2.1, which is too old"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

@@ -14,7 +14,8 @@ type Verdict struct {
 	Level     classfile.Level     `json:"level"`
 	Modules   []Module            `json:"modules"`
 	Toolchain []compile.Toolchain `json:"toolchain"`
-	// Gradle is the build whose classes [CompareGradle] has accepted, or says that none ran. The caller of [Prove] sets it.
+	// Gradle is the build whose classes [CompareGradle] has accepted, or says that none ran. The caller of [Prove]
+	// sets it.
 	Gradle compile.GradleRun `json:"gradle"`
 	// FullLevel is a message that says which JDK would reproduce the published classes. The caller of [Prove] sets it if a
 	// class was verified only at the [SameCompiler] level.

@@ -138,7 +138,11 @@ func (m minimal) followPage(section string) {
 		m.Converge()
 		result := clitest.RunContext(m.Context(), words[1:]...)
 		m.Logf("$ %s\n%s", line[1], result.Output())
-		require.Equal(m, lo.Ternary(line[2] == "", exit.Done, exit.Failed), result.Code)
+		want := exit.Done
+		if line[2] != "" {
+			want = exit.Failed
+		}
+		require.Equal(m, want, result.Code)
 	}
 }
 
@@ -268,7 +272,8 @@ func (m minimal) loseAllFullReplicas(written int64) {
 		var report status.Report
 		m.CommandJSON(t, &report, "status")
 		require.Equal(t, report.Partitions, report.Leaderless)
-		require.Equal(t, advice.HelpMinimal, lo.LastOrEmpty(report.Advice).Steps[0].Kind)
+		require.NotEmpty(t, report.Advice)
+		require.Equal(t, advice.HelpMinimal, report.Advice[len(report.Advice)-1].Steps[0].Kind)
 	})
 
 	m.followPage("Elect")

@@ -386,9 +386,10 @@ func (e *executor) whileWritable(ctx context.Context, ids []kafka.PartitionID, r
 
 	// Restore the setting even after a failure or an interruption.
 	defer func() {
-		originals := lo.SliceToMap(lowered, func(m state.MinISR) (string, kafka.Value[int32]) {
-			return m.Topic, kafka.Value[int32]{Value: m.Original, Known: !m.Inherited}
-		})
+		originals := map[string]kafka.Value[int32]{}
+		for _, m := range lowered {
+			originals[m.Topic] = kafka.Value[int32]{Value: m.Original, Known: !m.Inherited}
+		}
 		restoreErr := operate.SetMinISR(context.WithoutCancel(ctx), e.Client, originals)
 		if restoreErr == nil {
 			e.State.MinISR = before
@@ -407,7 +408,7 @@ func (e *executor) whileWritable(ctx context.Context, ids []kafka.PartitionID, r
 }
 
 func (e *executor) futureLeader(id kafka.PartitionID) int32 {
-	return lo.ValueOr(e.plan.winners, id, e.Snapshot.LeaderOf(id))
+	return e.plan.futureLeader(e.Snapshot, id)
 }
 
 // checkElections removes the temporary settings, and reports what the elections have achieved.

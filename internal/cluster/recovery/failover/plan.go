@@ -176,7 +176,19 @@ func (pl *planner) compareLogs(s *kafka.Snapshot) {
 func (plan *plan) elects(id kafka.PartitionID) bool { return lo.HasKey(plan.winners, id) }
 
 func leadersOf(elections []triage.Election) map[kafka.PartitionID]int32 {
-	return lo.SliceToMap(elections, func(e triage.Election) (kafka.PartitionID, int32) { return e.PartitionID, e.Leader })
+	leaders := map[kafka.PartitionID]int32{}
+	for _, e := range elections {
+		leaders[e.PartitionID] = e.Leader
+	}
+	return leaders
+}
+
+// futureLeader returns the winner of a partition's election, or else its leader in s.
+func (p *plan) futureLeader(s *kafka.Snapshot, id kafka.PartitionID) int32 {
+	if winner, found := p.winners[id]; found {
+		return winner
+	}
+	return s.LeaderOf(id)
 }
 
 func (pl *planner) reportNothingToDo() error {
@@ -214,7 +226,7 @@ func (pl *planner) proposal() Proposal {
 		Offline:     pl.offline(),
 		Losses:      pl.losses,
 		Staleness:   pl.staleness,
-		ExportDir:   lo.Ternary(pl.SkipExport, "", pl.Dir),
+		ExportDir:   pl.DirIfExporting(),
 	}
 	elected := lo.Map(pl.possible, func(planned triage.Election, _ int) string { return planned.Topic })
 	if pl.hasElected() {
@@ -265,7 +277,7 @@ func (pl *planner) chooseWarnings() {
 // Most coordinators are offline, so it has to read their logs, which takes too long for anything but a dry run.
 func (pl *planner) previewGroups(ctx context.Context) (changes []group.Change) {
 	commits, err := group.ReadCommits(ctx, pl.Search(func(id kafka.PartitionID) int32 {
-		return lo.ValueOr(pl.winners, id, pl.before.LeaderOf(id))
+		return pl.futureLeader(pl.before, id)
 	}))
 	planned, cloneErr := pl.State.Clone()
 	if err := cmp.Or(err, cloneErr); err != nil {

@@ -287,7 +287,11 @@ func (r *rehearsalRun) checkRPO() Finding {
 	electable, _ := r.leaderless()
 	for _, lost := range electable {
 		p, _ := health.Find(r.before, lost.PartitionID())
-		winner := p.Replica(lo.ValueOr(winners, p.PartitionID(), kafka.None))
+		broker, found := winners[p.PartitionID()]
+		if !found {
+			broker = kafka.None
+		}
+		winner := p.Replica(broker)
 
 		r.RPO.Records += winner.Lag.Value
 		r.RPO.MaxMs.Value = max(r.RPO.MaxMs.Value, winner.Delay.Max.Value.Milliseconds())

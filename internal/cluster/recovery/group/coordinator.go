@@ -63,9 +63,12 @@ func (c Coordinators) awaitLoaded(ctx context.Context) error {
 				continue
 			}
 			_, err := c.offsets(ctx, broker, groups...)
+			loading := fmt.Sprintf("broker %d to load its consumer groups", broker)
+			if errors.Is(err, kerr.CoordinatorLoadInProgress) {
+				return loading, safety.ErrInProgress
+			}
 			if kerr.IsRetriable(err) {
-				err = lo.Ternary(errors.Is(err, kerr.CoordinatorLoadInProgress), safety.ErrInProgress, nil)
-				return fmt.Sprintf("broker %d to load its consumer groups", broker), err
+				return loading, nil
 			}
 			if err != nil {
 				return "", err

@@ -211,20 +211,21 @@ func (c Coordinators) AwaitMembers(ctx context.Context, absent []Group, limit ti
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	_ = safety.Await(ctx, func() (string, error) { // the only error is the end of ctx
-		absent = slices.Concat(parallel.Map(absent, func(g Group, _ int) []Group {
-			if len(g.Members) == 0 {
-				return []Group{g}
-			}
-			members, _ := c.members(ctx, g) // after an error, all count as missing
-			missing := lo.CountValuesBy(g.Members, func(m Member) string { return m.client })
-			for _, m := range members {
-				missing[m.client]--
-			}
-			return lo.Ternary(lo.Max(lo.Values(missing)) > 0, []Group{g}, nil)
-		})...)
-		return lo.Ternary(len(absent) > 0, "the members to rejoin", ""), nil
+		rejoined := parallel.Map(absent, func(g Group, _ int) bool { return len(g.Members) > 0 && c.haveRejoined(ctx, g) })
+		if absent = lo.Reject(absent, func(_ Group, i int) bool { return rejoined[i] }); len(absent) > 0 {
+			return "the members to rejoin", nil
+		}
+		return "", nil
 	})
 	return slices.Sorted(slices.Values(Names(absent)))
+}
+
+// haveRejoined reports whether each client has as many members in the group as it had before.
+func (c Coordinators) haveRejoined(ctx context.Context, g Group) bool {
+	members, _ := c.members(ctx, g) // after an error, all count as missing
+	clientOf := func(m Member) string { return m.client }
+	before, now := lo.GroupBy(g.Members, clientOf), lo.GroupBy(members, clientOf)
+	return lo.EveryBy(lo.Keys(before), func(client string) bool { return len(now[client]) >= len(before[client]) })
 }
 
 // each concurrently calls visit for copies of the groups, retries temporary errors, and stores others in [Group.Err].

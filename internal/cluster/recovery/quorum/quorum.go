@@ -377,7 +377,7 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 	// Refuse only if no broker runs the full patch. If some brokers do, a rolling upgrade may be under way, and the
 	// operator cannot finish it until the quorum is recovered.
 	client.ReadStates(ctx, s)
-	if len(s.FullPatchBrokers()) == 0 && lo.SomeBy(lo.Values(s.States), kafka.BrokerState.LacksFullPatch) {
+	if len(s.FullPatchBrokers()) == 0 && slices.ContainsFunc(lo.Values(s.States), kafka.BrokerState.LacksFullPatch) {
 		return nil, errkind.Refused.Errorf("this needs the full profile of the patch; without it, restart a majority of "+
 			"the controllers on their own disks, as %s says", advice.Step{Kind: advice.HelpMinimal})
 	}

@@ -90,7 +90,7 @@ func (s *salvageRun) plan(ctx context.Context) (plan *Plan, err error) {
 			Diverged:    s.result.Diverged,
 			Files:       len(s.sources.files),
 			Elsewhere:   s.savedElsewhere(open),
-			Dir:         lo.Ternary(s.SkipExport, "", s.Dir),
+			Dir:         s.DirIfExporting(),
 			ReusesDir:   s.reusesDir(),
 			WriteOff:    s.options.WriteOff,
 		},

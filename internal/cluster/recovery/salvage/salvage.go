@@ -130,7 +130,10 @@ func Run(
 	}
 
 	s.State.Phase = state.Salvaging
-	question := lo.Ternary(o.WriteOff, "Write off these records?", "Go ahead?")
+	question := "Go ahead?"
+	if o.WriteOff {
+		question = "Write off these records?"
+	}
 	err = s.Approve(ctx, plan, operate.Plan{Question: question, Steps: s.steps(plan.Groups.names)})
 	if s.DryRun {
 		result.Groups = plan.Groups.Changes

@@ -198,9 +198,9 @@ func (o *Outstanding) Findings() []string {
 		textutil.Brokers(o.Stale))
 	add(len(o.Holders) > 0, "Acknowledged records may exist only on %s.", textutil.Brokers(o.Holders))
 	add(len(o.WrittenOff) > 0, "Written off, but not replaced yet: %s.", textutil.Brokers(o.WrittenOff))
-	add(len(o.Saved) > 0 && o.Diverged == 0, "Saved files on %s have records that %s.",
-		textutil.Brokers(o.SavingBrokers()),
-		lo.Ternary(o.SavedUncommitted, "were never committed", "may have been acknowledged"))
+	hasSaved, saving := len(o.Saved) > 0 && o.Diverged == 0, textutil.Brokers(o.SavingBrokers())
+	add(hasSaved && o.SavedUncommitted, "Saved files on %s have records that were never committed.", saving)
+	add(hasSaved && !o.SavedUncommitted, "Saved files on %s have records that may have been acknowledged.", saving)
 
 	for _, e := range o.Exports {
 		add(true, "The export %s on %s is not in the report yet.", e.Dir, e.Host)

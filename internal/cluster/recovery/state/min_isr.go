@@ -44,7 +44,9 @@ func (state *State) RecordMinISR(lowered []MinISR) {
 // LowerMinISR sets min.insync.replicas on each topic. It never changes the cluster default, because that can prevent
 // unpatched Kafka 4.0.1 to 4.1.2 nodes from starting.
 func LowerMinISR(ctx context.Context, client *kafka.Client, lowered []MinISR) error {
-	return operate.SetMinISR(ctx, client, lo.SliceToMap(lowered, func(m MinISR) (string, kafka.Value[int32]) {
-		return m.Topic, kafka.Known(m.Lowered)
-	}))
+	values := map[string]kafka.Value[int32]{}
+	for _, m := range lowered {
+		values[m.Topic] = kafka.Known(m.Lowered)
+	}
+	return operate.SetMinISR(ctx, client, values)
 }

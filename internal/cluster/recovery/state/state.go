@@ -132,7 +132,7 @@ type Rewinds struct {
 
 // OfUserTopics returns the held rewinds without those of Kafka's internal topics, which only mark an election.
 func (r *Rewinds) OfUserTopics() Offsets {
-	return lo.OmitBy(r.Held, func(topic string, _ map[int32]int64) bool { return textutil.IsInternal(topic) })
+	return lo.PickBy(r.Held, func(topic string, _ map[int32]int64) bool { return !textutil.IsInternal(topic) })
 }
 
 // AddLate makes the held rewinds late ones too, except for the given groups.
@@ -371,7 +371,7 @@ func LoadSettled(s *kafka.Snapshot) (Settled, error) {
 	if _, err := s.Observers.ReadNote(settledNote, &ids); err != nil {
 		return nil, err
 	}
-	return lo.SliceToMap(ids, func(id string) (string, bool) { return id, true }), nil
+	return lo.MapValues(lo.Keyify(ids), func(struct{}, string) bool { return true }), nil
 }
 
 // Has reports whether a broker's saved file is settled.
@@ -400,6 +400,6 @@ func (s Settled) Prune(snapshot *kafka.Snapshot) {
 func (s Settled) Unprocessed(snapshot *kafka.Snapshot, all export.Export) export.Export {
 	return all.Where(func(e export.Segment) bool {
 		file := export.SavedFile{Origin: e.Origin, From: e.From, Until: e.Until, Epoch: e.LastEpoch}.Reported()
-		return !e.Salvaged() && !lo.SomeBy(snapshot.Brokers, func(b kafka.Broker) bool { return s.Has(b.ID, file) })
+		return !e.Salvaged() && lo.EveryBy(snapshot.Brokers, func(b kafka.Broker) bool { return !s.Has(b.ID, file) })
 	})
 }

@@ -229,7 +229,8 @@ func (o Outage) FailoverToISR() (targets advice.Targets, found bool) {
 
 	hasFailedOver := o.Recovery != nil && len(o.Recovery.MinISR) > 0
 	liveRacks := lo.Uniq(lo.FilterMap(s.Brokers, func(b kafka.Broker, _ int) (string, bool) { return b.Rack, b.Alive }))
-	isLastRack := len(liveRacks) == 1 && lo.SomeBy(s.Brokers, func(b kafka.Broker) bool { return b.Rack != liveRacks[0] })
+	isLastRack := len(liveRacks) == 1 &&
+		slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Rack != liveRacks[0] })
 	for p := range health.Partitions(s) {
 		if p.State() != health.BelowMinISR {
 			continue

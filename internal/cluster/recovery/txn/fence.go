@@ -264,7 +264,7 @@ func Fence(
 		}
 
 		pending, s = again, nil
-		if lo.SomeBy(results, func(err error) bool { return errors.Is(err, kerr.CoordinatorLoadInProgress) }) {
+		if slices.ContainsFunc(results, func(err error) bool { return errors.Is(err, kerr.CoordinatorLoadInProgress) }) {
 			return "the transaction coordinators to load", safety.ErrInProgress
 		}
 		if len(pending) > 0 {

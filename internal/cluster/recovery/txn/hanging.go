@@ -81,7 +81,11 @@ func PartitionsOf(open []Open) []kafka.PartitionID {
 }
 
 func byTopic(ids []kafka.PartitionID) map[string][]int32 {
-	return lo.GroupByMap(ids, func(id kafka.PartitionID) (string, int32) { return id.Topic, id.Partition })
+	partitions := map[string][]int32{}
+	for _, id := range ids {
+		partitions[id.Topic] = append(partitions[id.Topic], id.Partition)
+	}
+	return partitions
 }
 
 // Search finds open transactions.

@@ -68,7 +68,10 @@ type Transaction struct {
 // because the logs do not show which of a producer's transactions in different partitions belong together.
 func Count(all []Transaction) (count int) {
 	for _, own := range lo.GroupBy(all, func(t Transaction) int64 { return t.ProducerID }) {
-		perPartition := lo.CountValuesBy(own, func(t Transaction) kafka.PartitionID { return t.PartitionID })
+		perPartition := map[kafka.PartitionID]int{}
+		for _, t := range own {
+			perPartition[t.PartitionID]++
+		}
 		count += slices.Max(lo.Values(perPartition))
 	}
 	return count
