@@ -184,8 +184,8 @@ func leadersOf(elections []triage.Election) map[kafka.PartitionID]int32 {
 }
 
 // futureLeader returns the winner of a partition's election, or else its leader in s.
-func (p *plan) futureLeader(s *kafka.Snapshot, id kafka.PartitionID) int32 {
-	if winner, found := p.winners[id]; found {
+func (plan *plan) futureLeader(s *kafka.Snapshot, id kafka.PartitionID) int32 {
+	if winner, found := plan.winners[id]; found {
 		return winner
 	}
 	return s.LeaderOf(id)
