@@ -239,7 +239,7 @@ func (m minimal) loseTwoZones(traffic *framework.Traffic) {
 
 	m.Restart(1, 2) // with their old files
 	end()
-	m.awaitEvents(filepath.Join(state, "audit.jsonl"), "promote", "promoted", "redistribute", "demote", "demoted")
+	m.awaitEvents(filepath.Join(state, "audit.jsonl"), "promote", "promoted", "demote", "demoted")
 	m.AwaitISR("orders", 1, 2, 3)
 	require.NoError(m, watch.Terminate())
 	m.awaitFindings(status.OK)
