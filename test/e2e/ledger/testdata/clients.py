@@ -95,7 +95,11 @@ async def aiokafka_transfer(name):
 
 
 async def aiokafka_consume(name, topics):
-    consumer = aiokafka.AIOKafkaConsumer(*topics, **AIOKAFKA, group_id=name, isolation_level="read_committed")
+    # It sends no leader epoch, so it fetches from a former leader until it refreshes its metadata. After a failback,
+    # that is an observer, which the test then keeps from replicating.
+    consumer = aiokafka.AIOKafkaConsumer(
+        *topics, **AIOKAFKA, group_id=name, isolation_level="read_committed", metadata_max_age_ms=20_000
+    )
     async with started(consumer):
         async for record in consumer:
             log(name, "consumed", f"{record.topic} {record.offset} {record.value.decode()}")
