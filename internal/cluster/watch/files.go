@@ -93,7 +93,8 @@ func (w *Watcher) redistribute(ctx context.Context, s *kafka.Snapshot) error {
 		w.redistributeAt = time.Time{}
 		return nil
 	}
-	if w.redistributeAt = cmp.Or(w.redistributeAt, time.Now().Add(recheckDelay)); time.Now().Before(w.redistributeAt) {
+	w.redistributeAt = cmp.Or(w.redistributeAt, time.Now().Add(recheckDelay))
+	if time.Now().Before(w.redistributeAt) {
 		return nil
 	}
 	defer func() { w.redistributeAt = time.Now().Add(redistributePause) }()

@@ -212,7 +212,8 @@ func (c Coordinators) AwaitMembers(ctx context.Context, absent []Group, limit ti
 	defer cancel()
 	_ = safety.Await(ctx, func() (string, error) { // the only error is the end of ctx
 		rejoined := parallel.Map(absent, func(g Group, _ int) bool { return len(g.Members) > 0 && c.haveRejoined(ctx, g) })
-		if absent = lo.Reject(absent, func(_ Group, i int) bool { return rejoined[i] }); len(absent) > 0 {
+		absent = lo.Reject(absent, func(_ Group, i int) bool { return rejoined[i] })
+		if len(absent) > 0 {
 			return "the members to rejoin", nil
 		}
 		return "", nil
