@@ -280,8 +280,9 @@ func (m minimal) loseAllFullReplicas(written int64) {
 	end, err := framework.LogEnd(m.Context(), m.Cluster, 4, "orders")
 	require.NoError(m, err)
 	require.GreaterOrEqual(m, end, written)
-	committed, err := kadm.NewClient(m.Client()).FetchOffsets(m.Context(), "billing")
+	survivor := m.Client(kgo.SeedBrokers(m.Cluster.Node(4).Addr()))
+	committed, err := kadm.NewClient(survivor).FetchOffsets(m.Context(), "billing")
 	require.NoError(m, err)
 	require.Equal(m, end, committed["orders"][0].At)
-	m.Write("orders", 1)
+	require.NoError(m, m.Produce(survivor, "orders", "after the election", 100))
 }
