@@ -253,7 +253,8 @@ func (b *Build) compileConcurrently(ctx context.Context, progress *progress) err
 	var gradleErr, directErr error
 	var gradle sync.WaitGroup
 	gradle.Go(func() { b.whole, gradleErr = b.runGradle(ctx, b.Inputs, progress) })
-	if b.direct, directErr = (compile.Direct{}).Compile(ctx, b.Inputs); directErr != nil {
+	b.direct, directErr = compile.Direct{}.Compile(ctx, b.Inputs)
+	if directErr != nil {
 		cancel()
 	}
 	gradle.Wait()
