@@ -59,6 +59,13 @@ func (n *Node) Addr() string { return n.host + ":" + strconv.Itoa(n.Port) }
 // LogPath returns the file that collects stdout and stderr across restarts.
 func (n *Node) LogPath() string { return filepath.Join(n.Dir, "node.log") }
 
+// LogStart returns the byte offset in the log at which the current process started.
+func (n *Node) LogStart() int64 {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.logFrom
+}
+
 // ConfigPath returns the node's server.properties.
 func (n *Node) ConfigPath() string { return filepath.Join(n.Dir, "node.properties") }
 

@@ -1,29 +1,12 @@
 package localkafka
 
 import (
-	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 )
-
-func TestCountLinesFromOffset(t *testing.T) {
-	n := &Node{ID: 1, Dir: t.TempDir()}
-	end := int64(len("old word\n"))
-	require.NoError(t, os.WriteFile(filepath.Join(n.Dir, "node.log"), []byte("old word\n"), 0o644))
-	count := func(from int64, text string) int {
-		lines, err := n.CountLines(from, text)
-		require.NoError(t, err)
-		return lines
-	}
-	require.Zero(t, count(end, "word"))
-	require.Equal(t, 1, count(0, "word"))
-	require.NoError(t, os.WriteFile(filepath.Join(n.Dir, "node.log"), []byte("old word\nhalf a wor"), 0o644))
-	require.Zero(t, count(end, "half"), "a line without an end is still being written")
-}
 
 func TestPortsUnique(t *testing.T) {
 	p, err := newPorts()

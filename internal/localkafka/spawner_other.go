@@ -20,6 +20,3 @@ func openTUN(string) (*os.File, error) { return nil, errors.New("links between b
 func dialInNamespace(context.Context, string, string, string) (net.Conn, error) {
 	return nil, errors.ErrUnsupported
 }
-
-// IsolateCPU requires Linux.
-func (*Cluster) IsolateCPU(...int32) error { return errors.ErrUnsupported }

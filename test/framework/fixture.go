@@ -191,7 +191,7 @@ func (f Fixture) RestartOnStockJars(broker int32) {
 // LogLines counts the lines containing text that a node has logged since its last start.
 func (f Fixture) LogLines(t require.TestingT, id int32, text string) int {
 	node := f.Cluster.Node(id)
-	count, err := node.CountLines(node.LogStart(), text)
+	count, err := CountLogLines(node, node.LogStart(), text)
 	require.NoError(t, err)
 	return count
 }

@@ -53,7 +53,7 @@ func (l Launcher) Launch(
 		if err != nil {
 			return nil, err
 		}
-		spec.JVMFlags = slices.Concat(localkafka.FastStartFlags(archive), spec.JVMFlags)
+		spec.JVMFlags = slices.Concat([]string{localkafka.ArchiveFlag + archive}, localkafka.LightStartFlags(), spec.JVMFlags)
 	}
 	c, err := localkafka.Start(ctx, spec, dir, log)
 	if err != nil {
@@ -66,8 +66,29 @@ func (l Launcher) Launch(
 func (l Launcher) classArchive(ctx context.Context, spec localkafka.Spec) (string, error) {
 	archive := filepath.Join(l.ArchiveDir, fmt.Sprintf("%s-jdk%s.jsa", spec.Mode, l.JDK.Version))
 	return archive, createOnce(ctx, archive, func(path string) error {
-		return localkafka.ArchiveClasses(ctx, spec, filepath.Join(filepath.Dir(path), "cluster"), path)
+		return archiveClasses(ctx, spec, filepath.Join(filepath.Dir(path), "cluster"), path)
 	})
+}
+
+// archiveClasses runs a short-lived broker in dir, which must be absent or empty, and writes its class data archive
+// (JEP 350) to the file archive. Only the Mode, Classpath and Java of spec are used.
+func archiveClasses(ctx context.Context, spec localkafka.Spec, dir, archive string) error {
+	c, err := localkafka.Start(ctx, localkafka.Spec{
+		Mode:         spec.Mode,
+		Classpath:    spec.Classpath,
+		Java:         spec.Java,
+		Brokers:      1,
+		NodeJVMFlags: map[int32][]string{1: {"-XX:+IgnoreUnrecognizedVMOptions", "-XX:ArchiveClassesAtExit=" + archive}},
+	}, dir, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return fmt.Errorf("create a class data archive: %w", err)
+	}
+	// Creating a topic loads the classes of a working broker. The JVM writes the archive only on a clean exit.
+	err = errors.Join(c.CreateTopic(ctx, "warm-up", [][]int32{{1}}), c.Node(1).Stop(ctx), c.Close())
+	if err != nil {
+		return fmt.Errorf("create a class data archive: %w", err)
+	}
+	return nil
 }
 
 // createOnce calls create unless target exists. create writes to a temporary path, which is renamed to target on

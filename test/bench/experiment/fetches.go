@@ -17,6 +17,7 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/paired"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/report"
 )
 
@@ -152,7 +153,7 @@ func startFetchLab(s *session) *fetchLab {
 		s.awaitISR(c, f.name(), east...)
 	}
 
-	check(c.IsolateCPU(spec.Linked...))
+	check(framework.IsolateCPU(c, spec.Linked...))
 	check(c.SetLatency(nearbyRoundTrip / 2))
 	return &fetchLab{session: s, cluster: c, client: newClient(c, kgo.MetadataMaxAge(time.Hour))}
 }

@@ -16,6 +16,7 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/paired"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/report"
 )
 
@@ -111,7 +112,7 @@ func runLatency(s *session) {
 	for i := range 10000 { // warms up the JVMs
 		write(layouts[i%len(layouts)])
 	}
-	check(c.IsolateCPU(farBroker))
+	check(framework.IsolateCPU(c, farBroker))
 	for range latencyRounds {
 		for _, rtt := range roundTrips {
 			check(c.SetLatency(rtt / 2))

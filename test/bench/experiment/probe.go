@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
 )
 
 const probeMethod = `
@@ -55,7 +56,7 @@ var reconnecting = map[string]string{
 
 var recommendedProfile = profile{
 	name:     recommended,
-	broker:   localkafka.FailoverProfile(),
+	broker:   framework.FailoverProfile(),
 	producer: lo.Assign(reconnecting, map[string]string{"request.timeout.ms": "1000"}),
 	// The broker holds a fetch for up to fetch.max.wait.ms, so a consumer needs a longer timeout.
 	consumer: lo.Assign(reconnecting, map[string]string{"request.timeout.ms": "2000"}),

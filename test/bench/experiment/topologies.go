@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/report"
 )
 
@@ -87,7 +88,7 @@ func (t topology) runTrial(p probe, label string) {
 		lost = t.outage(leader, must(p.c.ActiveController(p.ctx)))
 		p.freeze(lost...)
 	})
-	for _, f := range must(p.c.Fencings(began)) {
+	for _, f := range must(framework.Fencings(p.c, began)) {
 		if !slices.Contains(lost, f.Controller) {
 			p.add(float64(f.Broker), label, fencedKey(slices.Contains(lost, f.Broker)))
 		}

@@ -62,7 +62,7 @@ func TestLatencyOverhead(t *testing.T) {
 	for i := range 20_000 { // warms up the JVMs
 		write(topics[i%len(topics)])
 	}
-	require.NoError(f, f.Cluster.IsolateCPU(observer))
+	require.NoError(f, framework.IsolateCPU(f.Cluster, observer))
 	require.NoError(f, f.Cluster.SetLatency(roundTrip/2))
 
 	run := func(topic string, pause time.Duration) block {

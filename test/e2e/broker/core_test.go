@@ -98,7 +98,7 @@ func testRollingRestart(f framework.Fixture) {
 	}
 	f.RequireAcknowledged(topic, w)
 	// The client retries, so only the leader knows whether it rejected a write.
-	rejected, err := f.Cluster.Node(1).CountLines(0, "NotEnoughReplicas")
+	rejected, err := framework.CountLogLines(f.Cluster.Node(1), 0, "NotEnoughReplicas")
 	require.NoError(f, err)
 	require.Zero(f, rejected, "rejected writes")
 }

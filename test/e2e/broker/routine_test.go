@@ -252,7 +252,7 @@ func requireTruncatedWithoutSaving(f framework.Fixture, topic string, observers 
 		for partition := range racingPartitions {
 			// Kafka has no metric for truncations. It logs this line only if a truncation removes records.
 			line := fmt.Sprintf("partition=%s-%d, dir=%s] Truncating to offset", topic, partition, node.DataDir())
-			count, err := node.CountLines(0, line)
+			count, err := framework.CountLogLines(node, 0, line)
 			require.NoError(f, err)
 			truncations += count
 		}

@@ -107,7 +107,7 @@ func (c cluster) requireQuorumWorks() {
 // requireNoRejectedWrite looks in the brokers' logs for rejections, which the producers hide by retrying.
 func (c cluster) requireNoRejectedWrite() {
 	for _, id := range c.Cluster.BrokerIDs() {
-		rejected, err := c.Cluster.Node(id).CountLines(0, "NotEnoughReplicasException")
+		rejected, err := framework.CountLogLines(c.Cluster.Node(id), 0, "NotEnoughReplicasException")
 		require.NoError(c, err)
 		require.Zero(c, rejected, "writes that broker %d has rejected for too few in-sync replicas", id)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/probe"
@@ -80,7 +81,7 @@ func (l *Lab) AwaitController(other int32) int32 {
 func (l *Lab) CountLogLines(text string) int {
 	n := 0
 	for _, node := range l.Cluster.Nodes {
-		lines, err := node.CountLines(0, text)
+		lines, err := framework.CountLogLines(node, 0, text)
 		l.must(err)
 		n += lines
 	}

@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/cluster/recovery/quorum"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/framework/traffic"
@@ -116,7 +117,7 @@ func twoLinkedSites(controllersInEast int, defaults map[string]string) func(*Pla
 		p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
 		p.Site = slices.Concat(eastBrokers, lo.RangeFrom[int32](localkafka.FirstController, controllersInEast))
 		p.Defaults = defaults
-		maps.Copy(p.Settings, localkafka.FailoverProfile())
+		maps.Copy(p.Settings, framework.FailoverProfile())
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/check"
@@ -20,8 +21,8 @@ const Soak = "S16"
 // cycleMark is the name of the history mark that starts a fault cycle. The mark's text is the cycle's key in cycles.
 const cycleMark = "cycle"
 
-// sessionTimeout is the broker session timeout of [localkafka.FailoverProfile]. It is also used for ZooKeeper sessions.
-const sessionTimeout = localkafka.FailoverSessionTimeout
+// sessionTimeout is the broker session timeout of [framework.FailoverProfile]. It is also used for ZooKeeper sessions.
+const sessionTimeout = framework.FailoverSessionTimeout
 
 // cycles holds the fault and recovery cycles by name. Brokers 3 and 4 are observers, so losing 1 or 2 forces a
 // promotion. Each cycle restores the initial state.
@@ -107,7 +108,7 @@ func randomScenarios() []Scenario {
 			p.Settings["replica.lag.time.max.ms"] = "2000" // faster demotions allow more cycles
 			if p.Mode == versions.KRaft {
 				p.Controllers = 3
-				maps.Copy(p.Settings, localkafka.FailoverProfile())
+				maps.Copy(p.Settings, framework.FailoverProfile())
 			} else {
 				p.Settings["zookeeper.session.timeout.ms"] = fmt.Sprint(sessionTimeout.Milliseconds())
 			}
@@ -155,7 +156,7 @@ func randomScenarios() []Scenario {
 // recordExpiries copies the session expiries since began from the controllers' logs. beganAt is that time in the
 // history.
 func (l *Lab) recordExpiries(began time.Time, beganAt float64) {
-	fencings, err := l.Cluster.Fencings(began)
+	fencings, err := framework.Fencings(l.Cluster, began)
 	l.must(err)
 	for _, f := range fencings {
 		l.Rec.Mark(check.SessionExpired, int64(beganAt)+f.At.Sub(began).Milliseconds(),

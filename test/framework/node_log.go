@@ -1,4 +1,4 @@
-package localkafka
+package framework
 
 import (
 	"bufio"
@@ -10,17 +10,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"observer-patch/internal/localkafka"
 )
 
-// LogStart returns the byte offset in the log at which the current process started.
-func (n *Node) LogStart() int64 {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.logFrom
-}
-
-// CountLines counts the complete log lines after byte offset from that contain text.
-func (n *Node) CountLines(from int64, text string) (int, error) {
+// CountLogLines counts the complete lines that contain text in a node's log, after byte offset from.
+func CountLogLines(n *localkafka.Node, from int64, text string) (int, error) {
 	file, err := os.Open(n.LogPath())
 	if err != nil {
 		return 0, fmt.Errorf("log of node %d: %w", n.ID, err)
@@ -55,9 +50,9 @@ var fencingLine = regexp.MustCompile(`(?m)^\[([^\]]+)\] .* Fencing broker (\d+) 
 
 // Fencings returns the session expiries that the controllers have logged after since. The result can include expiries
 // that had no effect, because a controller keeps logging them until it notices that it has lost its leadership.
-func (c *Cluster) Fencings(since time.Time) (fencings []Fencing, err error) {
+func Fencings(c *localkafka.Cluster, since time.Time) (fencings []Fencing, err error) {
 	for _, id := range c.ControllerIDs() {
-		log, err := os.ReadFile(c.byID[id].LogPath())
+		log, err := os.ReadFile(c.Node(id).LogPath())
 		if err != nil {
 			return nil, fmt.Errorf("log of node %d: %w", id, err)
 		}
