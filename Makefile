@@ -45,7 +45,7 @@ kafka: build
 build: $(patsubst $(OBSERVERCTL)-linux-%,binary-%,$(wildcard $(OBSERVERCTL)-linux-amd64 $(OBSERVERCTL)-linux-arm64))
 	$(GO) build $(STAMP) -o bin/ ./cmd/...
 
-## quick: the tests that need neither Java nor a network; run them after every edit
+## quick: the product's tests that need neither Java nor a network; run them after every edit
 # Linking takes much of the time, so skip the packages whose tests all belong to other suites.
 quick:
 	@selection=$$(ci/select-tests test) && $(GO) test -short -vet=off -timeout 5m $(ARGS) $$(echo "$$selection" | grep '^\./')
@@ -56,7 +56,7 @@ test:
 	$(GO) run ./ci/stock prefetch '$(VERSION)'
 	$(WITH_GO) ci/test test $(ARGS)
 
-## test-ci: what CI adds: the tutorial, simulated incidents, six cluster tests, and short tests that need root
+## test-ci: what CI adds: the tutorial, simulated incidents, six cluster tests, the tests of the lab, and tests that need root
 test-ci:
 	$(call install-for-tests,tests containers promtool)
 	$(WITH_GO) ci/test ci $(ARGS)

@@ -148,12 +148,13 @@ func declaredTests(t *testing.T) (tests []declaredTest) {
 				continue
 			}
 
-			test := declaredTest{pkg: "./" + path.Dir(name), name: function.Name.Name, suites: suitesOf(t, function)}
+			test := declaredTest{pkg: "./" + path.Dir(name), name: function.Name.Name, suites: suitesOf(t, name, function)}
 			if strings.HasSuffix(name, "_test.go") && function.Recv == nil && testName.MatchString(test.name) &&
 				test.name != "TestMain" {
 				tests = append(tests, test)
 			} else {
-				assert.Equal(t, []string{defaultSuite}, test.suites, "%s in %s: only a test can choose a suite", test.name, name)
+				assert.Equal(t, []string{usualSuite(name)}, test.suites, "%s in %s: only a test can choose a suite",
+					test.name, name)
 			}
 		}
 		return nil
@@ -161,8 +162,21 @@ func declaredTests(t *testing.T) (tests []declaredTest) {
 	return tests
 }
 
-func suitesOf(t *testing.T, function *ast.FuncDecl) []string {
-	suite := defaultSuite
+// infrastructure lists the directories whose tests check the scripts, the lab or the test framework.
+var infrastructure = []string{
+	"ci/", "test/bench/", "test/cmd/", "test/evidence/", "test/framework/", "test/robustness/",
+}
+
+// usualSuite returns the suite of the tests in a file that do not choose one.
+func usualSuite(file string) string {
+	if slices.ContainsFunc(infrastructure, func(dir string) bool { return strings.HasPrefix(file, dir) }) {
+		return "ci"
+	}
+	return defaultSuite
+}
+
+func suitesOf(t *testing.T, file string, function *ast.FuncDecl) []string {
+	suite := usualSuite(file)
 	isRepeated := false
 	ast.Inspect(function.Body, func(node ast.Node) bool {
 		switch tierFunction(node) {

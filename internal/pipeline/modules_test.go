@@ -60,6 +60,7 @@ func TestUnpatchableFileIsRefusedBeforeCompiling(t *testing.T) {
 }
 
 func TestCustomPatchThatHidesMethodFromCore(t *testing.T) {
+	tier.Shard(t, "backports")
 	f := newFix(t, "4.1.0", "2.13")
 	const file = "metadata" + javaRoot + "metadata/properties/MetaPropertiesEnsemble.java"
 	f.replace(file, `public (\w+ addMetadataLogDir)`, "$1")

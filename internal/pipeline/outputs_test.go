@@ -60,7 +60,7 @@ func TestOutputsLockHasEveryTarget(t *testing.T) {
 // Every entry of outputs.lock that claims to be for the current patch must have the digest of the diff that the patch
 // produces now. Otherwise outdated test results, which are compared with these entries, would appear current.
 func TestOutputsLockDescribesCurrentPatch(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	f := newLockFixture(t)
 	targets := lo.Filter(f.targets, func(target versions.Target, _ int) bool {
 		return len(f.current.Targets[target.String()]) > 0

@@ -26,6 +26,7 @@ import (
 	"observer-patch/internal/upstream/cache"
 	"observer-patch/test/framework/purltest"
 	"observer-patch/test/framework/registrytest"
+	"observer-patch/test/framework/tier"
 )
 
 const lockFile = "observer-patch.lock"
@@ -142,6 +143,7 @@ func touched(r *Result) string {
 // Each case runs a release, makes one change, and runs a second release. touched lists the outputs that the second
 // release must write or push. The rules are in "Later releases" in docs/ship/recipe.md.
 func TestASecondRelease(t *testing.T) {
+	tier.CI(t)
 	const everything = "archive image jars lock tarball vex"
 	stock := newSmallRelease(t)
 	catalog, err := anchor.ReadCatalog(observerpatch.Data())

@@ -10,7 +10,7 @@ import (
 
 // A stored result is fresh only if every patch that it measured matches the digests in outputs.lock, either by its jars
 // or by its diff.
-func TestStaleness(t *testing.T) {
+func TestStalenessOfAResult(t *testing.T) {
 	jars := map[string]string{"core.jar": "aa", "metadata.jar": "bb"}
 	current := Current{Outputs: bundle.Outputs{Targets: map[string][]bundle.LockedOutput{
 		"3.9.2-both": {

@@ -83,8 +83,7 @@ func Bundle(t testing.TB, version string) string {
 // BundleWith is like [Bundle], for either profile.
 func BundleWith(t testing.TB, version string, profile versions.Profile) string {
 	t.Helper()
-	name := maventest.Target(t, version).String() + profile.Suffix()
-	bundle := filepath.Join(cmp.Or(os.Getenv("BUNDLES"), workspace(t)), name)
+	bundle := filepath.Join(bundleRoot(t), bundleName(t, version, profile))
 	require.NoError(t, createOnce(t.Context(), bundle, func(path string) error {
 		cmd := exec.CommandContext(t.Context(), Tool(t),
 			"apply", "--no-gradle", version, "--profile", string(profile), "--out", filepath.Dir(path))
@@ -94,6 +93,32 @@ func BundleWith(t testing.TB, version string, profile versions.Profile) string {
 		return nil
 	}))
 	return bundle
+}
+
+func bundleRoot(t testing.TB) string { return cmp.Or(os.Getenv("BUNDLES"), workspace(t)) }
+
+func bundleName(t testing.TB, version string, profile versions.Profile) string {
+	return maventest.Target(t, version).String() + profile.Suffix()
+}
+
+// jarsDir is the directory next to the bundles from which [Patched] takes its jars. Its entries are links to these
+// bundles, or copies of the bundles that tests have built with [ShareJars].
+const jarsDir = "jars"
+
+// ShareJars calls build, which must return a bundle with the full profile of the working tree's patch. [Patched] then
+// uses those jars instead of compiling them again, and waits for them while build is running. [Bundle] is not affected,
+// because the provenance of the bundles differs.
+func ShareJars(t testing.TB, version string, build func() (bundle string)) {
+	t.Helper()
+	built := false
+	shared := filepath.Join(workspace(t), jarsDir, bundleName(t, version, versions.Full))
+	require.NoError(t, createOnce(t.Context(), shared, func(path string) error {
+		built = true
+		return os.CopyFS(path, os.DirFS(build()))
+	}))
+	if !built {
+		build()
+	}
 }
 
 // Dist returns the parent directory of the version's [Bundle], which corresponds to 'apply --out'.
@@ -137,7 +162,9 @@ func PatchedWith(t testing.TB, version string, profile versions.Profile) Launche
 	t.Helper()
 	target := maventest.Target(t, version)
 	target.Profile = profile
-	dist := filepath.Dir(BundleWith(t, version, profile))
+	dist := filepath.Join(bundleRoot(t), jarsDir)
+	require.NoError(t, createOnce(t.Context(), filepath.Join(dist, bundleName(t, version, profile)),
+		func(path string) error { return os.Symlink(BundleWith(t, version, profile), path) }))
 	d, err := localkafka.FindDistribution(t.Context(), upstreamClient(t), target, dist, "")
 	require.NoError(t, err)
 

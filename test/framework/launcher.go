@@ -95,6 +95,9 @@ func archiveClasses(ctx context.Context, spec localkafka.Spec, dir, archive stri
 // success, so an interrupted test never leaves an incomplete target. Concurrent callers in other processes wait for the
 // result.
 func createOnce(ctx context.Context, target string, create func(path string) error) error {
+	if err := os.MkdirAll(filepath.Dir(target), 0o755); err != nil {
+		return err
+	}
 	return withLock(ctx, target+".lock", func() error {
 		if _, err := os.Stat(target); !errors.Is(err, fs.ErrNotExist) {
 			return err

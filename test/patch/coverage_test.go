@@ -14,11 +14,13 @@ import (
 	observerpatch "observer-patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // A PartitionChangeBuilder that is not given the topic's observers could elect an observer. This test fails when a new
 // Kafka version creates a builder in a place that the patch does not cover.
 func TestEveryPartitionChangeGetsTheObservers(t *testing.T) {
+	tier.CI(t)
 	for version := range maventest.Lock(t).Releases {
 		t.Run(version, func(t *testing.T) {
 			plan, sources := planOf(t, version)

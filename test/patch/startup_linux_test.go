@@ -8,12 +8,15 @@ import (
 	"strings"
 	"testing"
 
+	"observer-patch/test/framework/tier"
+
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
 
 // Each case needs its own JVM, because a node reads its environment and its first observer list only once.
 func TestObserverListAtStartup(t *testing.T) {
+	tier.Shard(t, "patch")
 	h := newCoreHarness(t, brokerVersion)
 	h.compileTests(t, "startup")
 	file := filepath.Join(t.TempDir(), "observer.ids")

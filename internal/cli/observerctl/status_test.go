@@ -181,7 +181,7 @@ func TestStatusWarnsOfUnguardedTopics(t *testing.T) {
 }
 
 func TestStatusLargeCluster(t *testing.T) {
-	tier.Slow(t)
+	tier.Shard(t, "exhaustive")
 	opts := []kfake.Opt{kfake.NumBrokers(5)}
 	for i := range 1000 {
 		opts = append(opts, kfake.SeedTopics(100, fmt.Sprintf("topic-%013d", i)))

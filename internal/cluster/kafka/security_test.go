@@ -126,7 +126,7 @@ func makeKeys(t *testing.T) keys {
 func (k keys) file(name string) string { return filepath.Join(k.dir, name) }
 
 func TestKeyAndTrustStores(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	k := makeKeys(t)
 	roots := x509.NewCertPool()
 	require.True(t, roots.AppendCertsFromPEM(k.chain))

@@ -384,7 +384,7 @@ func TestProtectDoesNotCountOnSeparateDisks(t *testing.T) {
 }
 
 func TestProtectCrashAtEveryRequest(t *testing.T) {
-	tier.Slow(t)
+	tier.CI(t)
 	for n, reached := 1, true; reached && !t.Failed(); n++ {
 		withProtection(t, func(f *fixture) {
 			reached = f.crash(n)

@@ -192,7 +192,7 @@ func TestCrashDuringRecovery(t *testing.T) {
 // between zero and the duration of the last complete run. Each kill raises that limit by 5%, in case the machine has
 // become slower.
 func TestCrashAtRandomTimes(t *testing.T) {
-	tier.Slow(t)
+	tier.CI(t)
 	s := newFixture(t)
 	before := s.snapshot()
 	seed := uint64(time.Now().UnixNano())

@@ -130,6 +130,7 @@ func readJavap(t *testing.T, out []byte) []string {
 // scala-library is included because it uses attributes that occur only in some Kafka versions, such as the marker for a
 // single abstract method.
 func TestCompareReleaseWithItself(t *testing.T) {
+	tier.Shard(t, "pipeline")
 	classes := classesOf(t, "4.1.0", "kafka_2.13", "kafka-metadata", "scala-library")
 	start := time.Now()
 	for name, class := range classes {

@@ -8,11 +8,13 @@ import (
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // scalac compiles this class nondeterministically: Kafka 3.7.1 and 3.7.2 contain different bytes for the same source.
 // EntryDigest must return the same digest for the two class files.
 func TestEntryDigestOfTwoCompiles(t *testing.T) {
+	tier.Shard(t, "pipeline")
 	const entry = "kafka/server/ClientQuotaManager$DefaultQuotaCallback.class"
 	var forms [][]byte
 	for _, version := range []string{"3.7.1", "3.7.2"} {

@@ -142,7 +142,7 @@ func resolveLicenses(t *testing.T, c *Contents, repositories []string) {
 }
 
 func TestNewDependencyGetsLicenseFromPOM(t *testing.T) {
-	tier.Full(t)
+	tier.Shard(t, "maven")
 	c := contents()
 	c.Classpath = append(c.Classpath, maven.Artifact{
 		Coordinates: maven.Coordinates{Group: "org.hamcrest", Artifact: "hamcrest", Version: "2.2"},

@@ -12,6 +12,7 @@ import (
 
 	"observer-patch/internal/patch"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 func javaUnit(texts ...string) Unit {
@@ -26,6 +27,7 @@ func javaUnit(texts ...string) Unit {
 }
 
 func TestCompileIsDeterministic(t *testing.T) {
+	tier.CI(t)
 	u := javaUnit("package a; class A { int b = B.x; }", "package a; class B { static int x = 1; class In {} }")
 	first, err := Compile(context.Background(), maventest.JDK(t), u)
 	require.NoError(t, err)
@@ -49,6 +51,7 @@ func TestCompileIsDeterministic(t *testing.T) {
 }
 
 func TestCacheIsKeyedByUnit(t *testing.T) {
+	tier.CI(t)
 	server, err := Start(t.Context(), maventest.JDK(t), nil)
 	require.NoError(t, err)
 	t.Cleanup(func() { _, _ = server.Stop() })
@@ -120,6 +123,7 @@ func TestCompileErrorPosition(t *testing.T) {
 }
 
 func TestPrecompiledClassesShadowClasspath(t *testing.T) {
+	tier.CI(t)
 	base, err := Compile(context.Background(), maventest.JDK(t),
 		javaUnit("package a; public class A { public static int old() { return 1; } }"))
 	require.NoError(t, err)

@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
 	"observer-patch/test/framework/maventest"
+	"observer-patch/test/framework/tier"
 )
 
 // Prove verifies that every difference between a published jar and its patched jar is caused by a hook, which is a
@@ -410,6 +411,7 @@ func TestProofNeedsTheUnpatchedClasses(t *testing.T) {
 // If an unpatched source file does not compile to the published class, verification normally fails. It passes at the
 // weaker level SameCompiler if only a user's extra patch changes that file.
 func TestSameCompilerLevelIsOnlyForExtraPatches(t *testing.T) {
+	tier.CI(t)
 	b := newFixture(t)
 	m, patched := b.module(insert(t, "fix.diff#1", "public int first", "        Thread.yield();\n"))
 	*m.Unpatched = b.compile(strings.Replace(limit, "7", "8", 1), map[string]string{javaPath: upstream}, "-g")

@@ -15,7 +15,7 @@ import (
 // mvn must ignore a .mvn directory above the cache, because its JVM options could load a Java agent. The test uses a
 // harmless option that creates a log file if it takes effect.
 func TestMvnIgnoresAncestorConfig(t *testing.T) {
-	tier.Full(t)
+	tier.Shard(t, "maven")
 	above := t.TempDir()
 	log := filepath.Join(above, "the-options-were-taken")
 	require.NoError(t, os.Mkdir(filepath.Join(above, ".mvn"), 0o755))
@@ -27,7 +27,7 @@ func TestMvnIgnoresAncestorConfig(t *testing.T) {
 }
 
 func TestSettingsInHomeApply(t *testing.T) {
-	tier.Full(t)
+	tier.Shard(t, "maven")
 	home := filepath.Join(t.TempDir(), "not in passwd")
 	const settings = `<settings><mirrors><mirror>
 <id>mirror-in-home</id><mirrorOf>*</mirrorOf><url>file:///nonexistent</url>

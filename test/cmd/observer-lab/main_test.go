@@ -13,9 +13,9 @@ import (
 
 func TestMain(m *testing.M) { clitest.Main(m, clitest.Programs{"observer-lab": main}) }
 
-func TestScripts(t *testing.T) { clitest.Scripts(t, nil) }
+func TestLabScripts(t *testing.T) { clitest.Scripts(t, nil) }
 
-func TestOutputWriteError(t *testing.T) {
+func TestLabOutputWriteError(t *testing.T) {
 	var stderr strings.Builder
 	code := labcmd.Run(t.Context(), clitest.Env(clitest.FullDisk{}, &stderr), []string{"list", "-o", "json"})
 	assert.Equal(t, exit.Failed, code)

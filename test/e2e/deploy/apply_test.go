@@ -25,17 +25,21 @@ import (
 func TestApplyFromGit(t *testing.T) {
 	version := framework.Version
 	out := t.TempDir()
-	tag := clitest.NewTag(t, version, clitest.BlockedWrapper)
-
-	result := clitest.Run(t, append([]string{"apply", "--version", version, "--out", out}, tag.Flags()...)...)
-	require.Equal(t, exit.Done, result.Code, result.Stderr)
+	dir := filepath.Join(out, maventest.Target(t, version).String())
+	var tag clitest.Tag
+	var result clitest.Result
+	framework.ShareJars(t, version, func() string {
+		tag = clitest.NewTag(t, version, clitest.BlockedWrapper)
+		result = clitest.Run(t, append([]string{"apply", "--version", version, "--out", out}, tag.Flags()...)...)
+		require.Equal(t, exit.Done, result.Code, result.Stderr)
+		return dir
+	})
 	assert.Regexp(t, `(?m)^Kafka's own .*curl: \(7\).*using the generated build$`, result.Stderr)
 	screen := result.Stdout
 	assert.Contains(t, screen, "tag "+version+", commit "+tag.Commit[:16])
 	assert.Regexp(t, `Gradle agrees on \d{3,} classes`, screen)
 	assert.Contains(t, screen, "linux/aarch64 libraries in lz4-java, snappy-java, zstd-jni")
 
-	dir := filepath.Join(out, maventest.Target(t, version).String())
 	log, err := os.ReadFile(dir + "-gradle.log")
 	require.NoError(t, err)
 	// A task that did not run has a suffix, such as " NO-SOURCE". Gradle's standard error can interrupt the line.
@@ -56,12 +60,7 @@ func TestApplyFromGit(t *testing.T) {
 		assert.NotContains(t, screen, "unlocked", "the jars are those that --no-gradle recorded in outputs.lock")
 	}
 
-	// The other tests use jars built with --no-gradle. Their results apply to Gradle's jars only if both are identical.
-	for _, jar := range framework.Patched(t, version).PatchedJars() {
-		assert.True(t, clitest.ReadFile(t, jar) == clitest.ReadFile(t, dir, filepath.Base(jar)), "%s differs", jar)
-	}
-
-	// This compiles everything again, from Maven's sources and without Gradle.
+	// This compiles everything again, from Maven's sources and without Gradle, and requires identical jars.
 	if tier.All() {
 		clitest.MustRun(t, "--data", tag.Data, "verify", dir)
 	}

@@ -3,7 +3,7 @@
 // A test that calls nothing in this package runs in 'make quick' and 'make test', so it must be fast and need neither
 // Java nor a network. [Slow] and [Full] leave a test out of 'make quick'. [CI], [Shard] and [Benchmark] move it to
 // another suite. These three must be the first statement of a top-level test, because ci/select-tests finds them by
-// reading the source.
+// reading the source. That script also moves the tests of the scripts, the lab and the framework to 'make test-ci'.
 //
 // A plain 'go test' installs nothing, so it skips [Full] and [CI] tests unless they are selected with -run.
 package tier
@@ -47,7 +47,8 @@ func Full(t testing.TB) {
 }
 
 // CI moves the test to 'make test-ci', which runs as root on every push. It is for a short test that needs root or a
-// program that 'make kafka' does not install, and for a few essential tests on real clusters.
+// program that 'make kafka' does not install, for a few essential tests on real clusters, and for slower variants of
+// the tests in 'make test'.
 func CI(t testing.TB) {
 	t.Helper()
 	requireSuite(t, "test-ci")

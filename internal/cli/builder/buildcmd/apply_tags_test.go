@@ -16,7 +16,7 @@ import (
 
 // If versions.lock pins no commit for a git tag, the tag's files must match the sources jars that versions.lock pins.
 func TestUnlockedTagMustHaveLockedSources(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	t.Parallel()
 	data := clitest.DataWithoutCommits(t)
 	build := func(repo string) []string {
@@ -45,7 +45,7 @@ func TestTagIsLockedApartFromJars(t *testing.T) {
 }
 
 func TestApplyClonesTagOfUntestedRelease(t *testing.T) {
-	tier.Full(t)
+	tier.Shard(t, "pipeline")
 	repo := clitest.Unpatched(t, "4.1.0")
 	commit := clitest.Repository(t, repo, "4.1.99")
 	t.Setenv("GIT_CONFIG_COUNT", "1")

@@ -49,7 +49,7 @@ func runGit(t *testing.T, dir string, args ...string) string {
 }
 
 func TestSeriesEqualsTheDiff(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	t.Parallel()
 
 	t.Run("every mode and profile", func(t *testing.T) {
@@ -103,7 +103,7 @@ func assertSeriesEqualsDiff(t *testing.T, version string, flags ...string) strin
 }
 
 func TestSeriesReplacesOnlyAnEarlierSeries(t *testing.T) {
-	tier.Full(t)
+	tier.Shard(t, "pipeline")
 	t.Parallel()
 	out := t.TempDir()
 	series := generateInto(t, out, "4.1.0", "--series")[0]

@@ -40,7 +40,7 @@ func TestGenerateNamesDiffAfterExtraPatch(t *testing.T) {
 
 // Maven, a directory and git give the same diff and the same patched tree.
 func TestSourceOriginsAgree(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	version := tier.Choose("", "4.1.0", "3.7.1")
 	cacheDir := t.TempDir()
 	t.Setenv(cache.Variable, cacheDir)

@@ -60,7 +60,7 @@ func partialTree(t *testing.T, wantCode int, flags ...string) string {
 // Each case changes the upstream sources so that an anchor stops matching (alter). The test then follows a maintainer's
 // steps: 'anchors explain', 'apply --partial', resolving the conflict (resolve), and 'anchors import'.
 func TestRepairAnAnchor(t *testing.T) {
-	tier.Full(t)
+	tier.CI(t)
 	t.Parallel()
 	tests := []struct {
 		name         string
@@ -167,7 +167,7 @@ func dataWithOneClass(t *testing.T) string {
 // 'anchors import' must be able to derive an anchor for every hunk of the real patch. The test gives each hunk a new
 // name, so that no existing anchor can be reused.
 func TestImportDerivesTheRealAnchors(t *testing.T) {
-	tier.Full(t)
+	tier.Shard(t, "sentinel")
 	t.Parallel()
 	const version = "3.9.2"
 	want := patchedTree(t, clitest.Data(t), version)

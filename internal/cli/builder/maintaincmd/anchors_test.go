@@ -101,9 +101,9 @@ func TestImportRoundTrip(t *testing.T) {
 // The real patch has more kinds of hunks than the sample in testdata. To edit them, the test assumes only that the
 // names of the patch's classes begin with "Observer".
 func TestImportOfTheRealPatch(t *testing.T) {
-	tier.Full(t)
+	tier.Shard(t, "sentinel")
 	t.Parallel()
-	version := tier.Choose("", "4.1.0", "3.7.1") // 3.7.1 also has the hooks for ZooKeeper
+	const version = "3.7.1" // it also has the hooks for ZooKeeper
 	data := clitest.Data(t)
 	tree := patchedTree(t, data, version)
 	before := clitest.Contents(t, data)
