@@ -177,7 +177,7 @@ func (e *example) untestedVersion(t *testing.T) {
 	editRecipe(t, `patches:\n.*\n`, "")
 	refusal := e.requireRefusal(t, exit.Refused, "\nupstream: ", "--update", "--no-push")
 	_, linesToPaste, _ := strings.Cut(refusal, "\nsource: ")
-	editRecipe(t, `source: .*\n`, "source: "+linesToPaste)
+	editRecipe(t, `(?m)^source: .*\n`, "source: "+linesToPaste)
 
 	old := digestOf(t, e.image)
 	require.Equal(t, recipe.ObsoleteLibrary, e.runWorkflow(t).requireOneFinding(t).Kind, "the new base has that lz4-java")
