@@ -115,7 +115,7 @@ func javaFix(t *testing.T) *fix {
 	return f
 }
 
-// In 'make test', package buildcmd builds and verifies a smaller extra patch.
+// In 'make test-pipeline', package buildcmd builds and verifies a smaller extra patch.
 func TestExtraPatchToJavaSources(t *testing.T) {
 	tier.Shard(t, "backports")
 	b := javaFix(t).start()

@@ -151,7 +151,7 @@ func CopyStockJars(t testing.TB, version, libs string) []string {
 	return copies
 }
 
-// Patched returns a launcher for clusters that run the [Bundle] of a Kafka version.
+// Patched returns a launcher for clusters that run the patched jars of a Kafka version.
 func Patched(t testing.TB, version string) Launcher {
 	t.Helper()
 	return PatchedWith(t, version, versions.Full)
@@ -163,8 +163,11 @@ func PatchedWith(t testing.TB, version string, profile versions.Profile) Launche
 	target := maventest.Target(t, version)
 	target.Profile = profile
 	dist := filepath.Join(bundleRoot(t), jarsDir)
-	require.NoError(t, createOnce(t.Context(), filepath.Join(dist, bundleName(t, version, profile)),
-		func(path string) error { return os.Symlink(BundleWith(t, version, profile), path) }))
+	name := bundleName(t, version, profile)
+	require.NoError(t, createOnce(t.Context(), filepath.Join(dist, name), func(path string) error {
+		BundleWith(t, version, profile)
+		return os.Symlink(filepath.Join("..", name), path)
+	}))
 	d, err := localkafka.FindDistribution(t.Context(), upstreamClient(t), target, dist, "")
 	require.NoError(t, err)
 

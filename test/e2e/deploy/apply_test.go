@@ -53,11 +53,17 @@ func TestApplyFromGit(t *testing.T) {
 	assert.Equal(t, compile.GeneratedBuild, recorded.Gradle.Build)
 	assert.Contains(t, string(log), "Gradle "+recorded.Gradle.Version+"\n")
 
-	// outputs.lock records the expected jar digests for each JDK. Check them only if it has an entry for this JDK.
+	// The jars must be the same without Gradle. If outputs.lock has their digests for this JDK, that saves a build.
 	current, err := evidence.ReadCurrent(observerpatch.Data())
 	require.NoError(t, err)
 	if current.Locks(filepath.Base(dir), maventest.JDK(t).Major) {
 		assert.NotContains(t, screen, "unlocked", "the jars are those that --no-gradle recorded in outputs.lock")
+	} else {
+		for _, jar := range framework.Patched(t, version).PatchedJars() {
+			name := filepath.Base(jar)
+			withoutGradle := clitest.ReadFile(t, framework.Bundle(t, version), name)
+			assert.True(t, withoutGradle == clitest.ReadFile(t, dir, name), "%s differs", name)
+		}
 	}
 
 	// This compiles everything again, from Maven's sources and without Gradle, and requires identical jars.

@@ -103,7 +103,12 @@ func TestImportRoundTrip(t *testing.T) {
 func TestImportOfTheRealPatch(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	t.Parallel()
-	const version = "3.7.1" // it also has the hooks for ZooKeeper
+	for _, version := range []string{"3.7.1", "4.1.0"} { // only the first has the hooks for ZooKeeper
+		t.Run(version, func(t *testing.T) { testImportOfTheRealPatch(t, version) })
+	}
+}
+
+func testImportOfTheRealPatch(t *testing.T, version string) {
 	data := clitest.Data(t)
 	tree := patchedTree(t, data, version)
 	before := clitest.Contents(t, data)
