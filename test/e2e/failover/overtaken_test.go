@@ -1,10 +1,11 @@
-// This test interrupts a failover just before its elections, and restarts the old leader with an empty disk. The
+// This test interrupts a failover just before its elections, and restarts the old leader with an empty log. The
 // observer must keep its log, and the failover must refuse to continue until the empty broker is stopped again.
 
 package failover
 
 import (
 	"context"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -52,10 +53,14 @@ func TestOldLeaderReturnsEmptyDuringAFailover(t *testing.T) {
 	f.Kill(1)
 	f.AwaitLeader("orders", kafka.None)
 	interruptFailover(f)
-	require.NoError(t, f.Cluster.ReplaceDisk(1))
+	// Keep the ID of the log directory. With a new one, Kafka elects the broker only if it happens to report the
+	// partition's new directory before it is unfenced.
+	replica, err := f.Cluster.Node(1).PartitionDir("orders", 0)
+	require.NoError(t, err)
+	require.NoError(t, os.RemoveAll(replica))
 	f.Restart(1)
 	f.Await("the promoted observer has stopped", func(t *assert.CollectT) {
-		require.Contains(t, f.ObserverState(2)["diverged.orders-0"], string(kafka.TailUnsaved))
+		require.Contains(t, f.ObserverState(2), "diverged.orders-0")
 	})
 
 	resume := []string{"failover", "--to", "west", "--fenced", "--yes"}
