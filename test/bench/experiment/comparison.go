@@ -29,13 +29,20 @@ const (
 	offsetsTopic   = "__consumer_offsets"
 	// unreplicated labels the topic that is not copied to west. It is the baseline for CPU time.
 	unreplicated = "local"
+	// viaFollower labels the topic whose replica in west is an ordinary follower. It is the baseline for the lag.
+	viaFollower = "follower"
 )
 
 var (
 	east        = []int32{1, 2}
 	replicators = []string{viaObserver, viaMirror}
 	// topicOf maps each replicator to the topic that it copies.
-	topicOf = map[string]string{unreplicated: "local", viaObserver: "observed", viaMirror: "mirrored"}
+	topicOf = map[string]string{
+		unreplicated: "local",
+		viaFollower:  "followed",
+		viaObserver:  "observed",
+		viaMirror:    "mirrored",
+	}
 )
 
 var comparison = Experiment{
@@ -61,7 +68,9 @@ added. No trial is discarded.
 
 %s
 
-%s`, partitions, recordBytes, comparisonTrials, copyingMethod, lossMethod),
+%s
+
+%s`, partitions, recordBytes, comparisonTrials, copyingMethod, followerMethod, lossMethod),
 }
 
 // distantProperties adds to a profile the broker settings that docs/operate/tuning.md recommends for a distant site.

@@ -61,6 +61,9 @@ func (c *twoCopies) measureCopying() {
 			}
 		}
 	}
+
+	// This comes last, because its topic makes the observer's fetches more expensive.
+	c.measureAgainstFollower(producer)
 }
 
 func (c *twoCopies) measureWindow(link, replicator string) {

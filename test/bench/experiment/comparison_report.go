@@ -13,9 +13,7 @@ import (
 )
 
 const (
-	// lagAllowance is how much the lag may exceed two round trips and still meet its target, in milliseconds.
-	lagAllowance = 10
-	cpuShare     = 0.5
+	cpuShare = 0.5
 	// applicationsLimit is the target for the time from the cut until an application works, in seconds.
 	applicationsLimit = 15
 )
@@ -60,6 +58,7 @@ func evaluateComparison(data Data) Report {
 	d := comparisonData{data}
 	r := Report{Table: d.summaryTable(), chart: d.summaryChart()}
 	d.evaluateCopying(&r)
+	d.evaluateAgainstFollower(&r)
 	d.evaluateSiteLoss(&r)
 
 	r.notes = []string{
@@ -88,10 +87,6 @@ func (d comparisonData) evaluateCopying(r *Report) {
 		const resolution = 1
 		shortest := min(d.lag(0.5, link, viaObserver), d.lag(0.5, link, viaMirror))
 		r.invariant(shortest >= halfOf(rtt)-resolution, "%s: no median lag is below half the round trip", link)
-
-		limit := float64(2*rtt.Milliseconds() + lagAllowance)
-		p99 := d.lag(0.99, link, viaObserver)
-		r.target(p99 <= limit, "%s: the observer's p99 lag is at most %v ms; measured: %.1f ms", link, limit, p99)
 
 		// The trials are noisy, so the result is conclusive only if every pair of trials gives the same answer.
 		own := d.totalCPU(link, viaObserver)

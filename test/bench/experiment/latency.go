@@ -174,11 +174,14 @@ func evaluateLatency(d Data) Report {
 	}
 	r.Conclusion = latencyConclusion(ratios)
 
-	rtt := roundTrips[1]
-	link := rtt.String()
-	r.Headline = fmt.Sprintf("With a replica %d ms away, the median `acks=all` write took %.0f ms if that replica was "+
-		"in the ISR, and %.2f ms if it was an observer. Without that replica, it took %.2f ms.",
-		rtt.Milliseconds(), median(link, stretched), median(link, twoNearObserver), median(link, twoNear))
+	near, far := roundTrips[0], roundTrips[1]
+	medians := func(rtt time.Duration) string {
+		link := rtt.String()
+		return fmt.Sprintf("%.0f ms if that replica was in the ISR, %.2f ms if it was an observer, and %.2f ms without it",
+			median(link, stretched), median(link, twoNearObserver), median(link, twoNear))
+	}
+	r.Headline = fmt.Sprintf("With a replica %d ms away, the median `acks=all` write took %s. At %d ms, it took %s.",
+		far.Milliseconds(), medians(far), near.Milliseconds(), medians(near))
 	return r
 }
 
