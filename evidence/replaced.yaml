@@ -93,4 +93,5 @@
     every link.
   action: >-
     **The target was changed afterwards**, because a fixed limit also measures the machine. The observer is now compared
-    with an ordinary follower on the same link in the same run. The page still gives the lag in milliseconds.
+    with an ordinary follower on the same link in the same run. The next run would also have met
+    the old target.
