@@ -271,7 +271,8 @@ func (s *recoveryScreen) printClientPlan(p failover.Proposal) {
 	}
 
 	if p.Elections > 0 && p.HasGroups {
-		s.printf("Reads resume after groups beyond the new log end are rewound.")
+		s.printf("Reads resume after groups beyond the new log end are rewound. In a partition where none of its " +
+			"commits has survived, a group is not rewound, and may skip records.")
 	}
 	s.printOffsets("These groups rejoin if they are running. Unless they commit again, they resume from", p.Groups)
 	if p.Elections > 0 && p.HasTransactions {
