@@ -85,10 +85,9 @@ func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 		"--reports-dir=" + reports,
 	})
 	for _, class := range classes {
-		if !strings.Contains(class, ".") {
-			simpleName, _, _ := strings.Cut(class, "#")
-			_, qualified := findTestClass(t, simpleName)
-			class = strings.Replace(class, simpleName, qualified, 1)
+		if name, _, _ := strings.Cut(class, "#"); !strings.Contains(name, ".") {
+			_, qualified := findTestClass(t, name)
+			class = strings.Replace(class, name, qualified, 1)
 		}
 		if strings.Contains(class, "#") {
 			args = append(args, "--select-method", class)

@@ -24,7 +24,7 @@ import (
 // By default, the defect is that the hook is omitted.
 type mutant struct {
 	hook string
-	// test is the Java test that must fail, as Class#method.
+	// test is the Java test that must fail, as Class#method, or as Class#method(qualified types) if it has parameters.
 	test string
 	// If from is set, the mutant replaces it with to in the hook's code. This is for hooks that cannot be omitted because
 	// the patch would not compile.
@@ -179,7 +179,11 @@ var mutants = map[string][]mutant{
 		{hook: "hold-fetch", test: "HoldTest#aHeldConsumerFindsNoRecords"},
 		{hook: "hold-markers", test: "HoldTest#onlyHeldMarkersAreRejected"},
 		{hook: "hold-markers", test: "HoldTest#onlyHeldMarkersAreRejected", from: "== 0 &&", to: "< 0 &&"},
-		{hook: "hold-timeout", test: "HoldCoordinatorTest#aHeldTransactionTimesOutInTheLastEpoch"},
+		{
+			hook: "hold-timeout",
+			test: "HoldCoordinatorTest#aHeldTransactionTimesOutInTheLastEpoch" +
+				"(org.apache.kafka.server.common.TransactionVersion)",
+		},
 		{hook: "lease-clock", test: "NodeTest#metadataRenewsTheLeaseFromWhenItWasWritten"},
 		{hook: "state", test: "PartitionTest#clientsLearnOfRefusedWrites"},
 		{hook: "config-describe", test: "NodeTest#describingConfigsCopiesTheOverridesOnlyOnce"},
@@ -315,7 +319,10 @@ func TestEveryHookHasAMutant(t *testing.T) {
 			file, _ := findTestClass(t, class)
 			text, err := os.ReadFile(file)
 			require.NoError(t, err)
-			assert.Equal(t, 1, strings.Count(string(text), "void "+method+"("), "no test %s", m.test)
+			name, _, listsTypes := strings.Cut(method, "(")
+			assert.Equal(t, 1, strings.Count(string(text), "void "+name+"("), "no test %s", m.test)
+			hasParameters := !strings.Contains(string(text), "void "+name+"()")
+			assert.Equal(t, hasParameters, listsTypes, "JUnit finds %s only with the types of its parameters", m.test)
 			delete(uncovered, m.hook)
 		}
 	}
