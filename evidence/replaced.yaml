@@ -95,3 +95,9 @@
     **The target was changed afterwards**, because a fixed limit also measures the machine. The observer is now compared
     with an ordinary follower on the same link in the same run. The next run would also have met
     the old target.
+
+- run: The mutants of `hold-timeout` and `hold-fence`
+  cause: >-
+    JUnit could not find the first one's test without its parameter types. The second removed a method that the first
+    hook calls, and did not compile. Neither counts.
+  action: The first now selects its test correctly, and the second inverts one condition of its hook. Both were repeated.
