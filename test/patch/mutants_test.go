@@ -174,7 +174,12 @@ var mutants = map[string][]mutant{
 		{hook: "isolation-read", test: "IsolationTest#consumersLeaveButFollowersMayStillFetch"},
 		{hook: "hold", test: "HoldTest#aHeldProducerCannotCommit"},
 		{hook: "hold-config", test: "NodeTest#aHoldBeginsWithTheImageThatContainsIt"},
-		{hook: "hold-fence", test: "HoldCoordinatorTest#fencingAnIdleProducerUsesUpItsEpochs"},
+		{
+			hook: "hold-fence",
+			test: "HoldCoordinatorTest#fencingAnIdleProducerUsesUpItsEpochs",
+			from: `if (ObserverHold.isSet)`,
+			to:   `if (!ObserverHold.isSet)`,
+		},
 		{hook: "hold-fenced-error", test: "HoldCoordinatorTest#theOldProducerLearnsThatItIsFenced"},
 		{hook: "hold-fetch", test: "HoldTest#aHeldConsumerFindsNoRecords"},
 		{hook: "hold-markers", test: "HoldTest#onlyHeldMarkersAreRejected"},
