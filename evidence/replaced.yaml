@@ -101,3 +101,12 @@
     JUnit could not find the first one's test without its parameter types. The second removed a method that the first
     hook calls, and did not compile. Neither counts.
   action: The first now selects its test correctly, and the second inverts one condition of its hook. Both were repeated.
+
+- run: Throughput, before the last changes to the patch
+  cause: >-
+    The patch has changed since that run, which had 0.985 and 0.984 of the stock brokers' throughput, and under 2 % of
+    the samples in the patch. The new run is worse on both counts.
+  action: >-
+    The new result is kept. Its share of samples overstates the patch's work, because an added method now wraps the
+    follower's fetch, which stock brokers also perform. In three of the run's profiles, that fetch had 59 of the 73
+    samples that counted as the patch's, out of 515. The cause of the lower throughput has not been investigated.
