@@ -117,14 +117,29 @@ groups:
           description: "An observer lags by {{ $value | humanizeDuration }}."
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverlaghigh
 
+      # A broker that was removed from observer.ids no longer counts as an observer, so only its history shows that.
       - alert: KafkaObserverPromoted
-        expr: sum by (cluster) (kafka_server_replicamanager_observerinisrcount) > 0
+        expr: |
+          group by (cluster) (
+            kafka_server_replicamanager_observerinisrcount > 0
+            or kafka_server_replicamanager_observerlistedinfile
+              < max_over_time(kafka_server_replicamanager_observerlistedinfile[7d])
+          )
         for: 1m
         labels: {severity: warning, source: jmx}
         annotations:
           summary: An observer has been promoted
-          description: "Writes with acks=all wait for {{ $value }} observer replica(s)."
+          description: "Writes with acks=all wait for an observer."
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverpromoted
+
+      - alert: KafkaPartitionsUnprotected
+        expr: sum by (cluster) (kafka_server_replicamanager_observercount) == 0
+        for: 15m
+        labels: {severity: warning, source: jmx}
+        annotations:
+          summary: Partitions have no observer
+          description: "No partition has an observer. A promotion may not have been undone."
+          runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsunprotected
 
       - alert: KafkaObserverPatchMissing
         expr: kafka_server_replicamanager_leadercount unless kafka_server_replicamanager_observerpatchgeneration

@@ -85,7 +85,8 @@ layers:
 
     State that tools need is reported as read-only entries in the broker's
     answer to DescribeConfigs, which avoids a new request type. The first
-    entries are the profile of the patch, and the list in observer.ids.
+    entries are the profile of the patch, the list in observer.ids, and why
+    that file cannot be read.
   classes: [ObserverState]
   hooks: [lag, under-replicated, gauges, state]
 

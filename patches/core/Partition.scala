@@ -88,8 +88,8 @@ if (isObserver(replica.brokerId) && partitionState.isr.contains(replica.brokerId
   maybeDemoteObservers(handOver = false)
 // endregion
 
-// region delete-records: deleting records does not wait for observers
-UPSTREAM.filterNot(replica => isObserver(replica.brokerId))
+// region delete-records: deleting records does not wait for an observer, unless a clean election could choose it
+UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.maximalIsr.contains(replica.brokerId))
 // endregion
 
 // Layer: visibility

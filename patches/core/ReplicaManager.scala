@@ -15,7 +15,7 @@ onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 
 // region gauges/names: these gauges are removed with the others on shutdown
 "ObserverCount", "ObserverInIsrCount", "ObserverCaughtUpCount", "ObserverMaxLagRecords", "ObserverMaxLagMs",
-"ObserverPatchGeneration",
+"ObserverListedInFile", "ObserverPatchGeneration",
 // endregion
 
 // region gauges: a leader reports the observers of its partitions
@@ -28,6 +28,7 @@ metricsGroup.newGauge("ObserverCaughtUpCount",
   () => mapObservers((partition, id) => id == localBrokerId || partition.isCaughtUpObserver(id)).count(identity))
 metricsGroup.newGauge("ObserverMaxLagRecords", () => mapObservers(_.lagRecords(_)).foldLeft(0L)(math.max))
 metricsGroup.newGauge("ObserverMaxLagMs", () => mapObservers(_.lagMs(_)).foldLeft(0L)(math.max))
+metricsGroup.newGauge("ObserverListedInFile", () => if (ObserverState.isListedInFile(config.brokerId)) 1 else 0)
 metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
 
 // endregion

@@ -7,7 +7,7 @@ import org.apache.kafka.server.util.KafkaScheduler;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-import java.io.IOException;
+import java.io.File;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -21,9 +21,9 @@ import java.util.stream.Collectors;
 /** Polls the observer.ids file, which lists the observer brokers. A failed read keeps the previous ids. */
 final class ObserverIds {
     static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
-    private static final String FILE_VARIABLE = "KAFKA_OBSERVER_IDS_FILE";
     private static final String IDS_VARIABLE = "KAFKA_OBSERVER_BROKER_IDS";
-    private static final Path FILE = Paths.get(System.getenv().getOrDefault(FILE_VARIABLE, "/opt/kafka/observer.ids"));
+    private static final Path FILE =
+        Paths.get(System.getenv().getOrDefault("KAFKA_OBSERVER_IDS_FILE", "/opt/kafka/observer.ids"));
     private static final long INTERVAL_MS = 300;
     private static final long BLOCKED_MS = 3000;
     private static final long WATCHDOG_INTERVAL_MS = 5000;
@@ -32,6 +32,7 @@ final class ObserverIds {
 
     /** The current ids. The set is replaced only when they change, so callers can compare it by identity. */
     static volatile Set<Integer> last = readVariable();
+    private static volatile String problem = "";
     private static volatile boolean hasReadFile;
     private static final Deque<Set<Integer>> RECENT = new ArrayDeque<>();
     private static String lastMessage;
@@ -49,12 +50,12 @@ final class ObserverIds {
     private static final class Watchdog implements Runnable {
         private final Logger log = LOG;
         private final Path file = FILE;
-        private volatile boolean isReading;
-        private volatile long startedMs;
+        /** When the ongoing read counts as blocked. */
+        private volatile long deadlineMs = Long.MAX_VALUE;
 
         @Override
         public void run() {
-            if (isReading && Time.SYSTEM.hiResClockMs() - startedMs > BLOCKED_MS) {
+            if (Time.SYSTEM.hiResClockMs() > deadlineMs) {
                 log.warn("Reading {} is blocked. Check its file system. Until the read returns, a starting node " +
                     "waits, and a running node keeps its observer list.", file);
             }
@@ -64,6 +65,11 @@ final class ObserverIds {
     /** Whether this node has a list, even one that an operator has emptied to promote all observers. */
     static boolean isConfigured() {
         return !last.isEmpty() || hasReadFile;
+    }
+
+    /** Returns why the file cannot be read, or an empty string. A node needs no file until it gets its first list. */
+    static String problem() {
+        return Time.SYSTEM.hiResClockMs() > WATCHDOG.deadlineMs ? "the read is blocked" : problem;
     }
 
     private static Set<Integer> readVariable() {
@@ -77,11 +83,23 @@ final class ObserverIds {
     }
 
     private static synchronized void read() {
-        WATCHDOG.startedMs = Time.SYSTEM.hiResClockMs();
-        WATCHDOG.isReading = true;
-        String problem = "";
+        WATCHDOG.deadlineMs = Time.SYSTEM.hiResClockMs() + BLOCKED_MS;
+        boolean isAbsent = isAbsent(FILE.toFile().getAbsoluteFile());
+        String failure = isAbsent ? "no such file" : apply();
+        problem = isAbsent && !hasReadFile ? "" : failure;
+        log("Observer ids from " + FILE + ": " + last + (failure.isEmpty() ? "" : ": " + failure));
+        WATCHDOG.deadlineMs = Long.MAX_VALUE;
+    }
+
+    /** Like Files.notExists, which throws an exception internally, this is false if a directory cannot be searched. */
+    private static boolean isAbsent(File file) {
+        return !file.exists() && (file.getParentFile().canExecute() || isAbsent(file.getParentFile()));
+    }
+
+    /** Applies the content of the file. Returns why that has failed, or an empty string. */
+    private static String apply() {
         try {
-            if (!Files.isRegularFile(FILE) || Files.size(FILE) > MAX_BYTES) throw new IOException("no file or over 1 MB");
+            if (Files.size(FILE) > MAX_BYTES || !Files.isRegularFile(FILE)) return "not a regular file of at most 1 MB";
             Set<Integer> ids = parse(decode(Files.readAllBytes(FILE)));
             // A read may see a partly written file, so remove a broker only when all recent reads have omitted it.
             if (RECENT.isEmpty() && ids.isEmpty()) RECENT.add(last);
@@ -90,20 +108,17 @@ final class ObserverIds {
             Set<Integer> listed = RECENT.stream().flatMap(Set::stream).collect(Collectors.toSet());
             if (!listed.equals(last)) last = listed;
             hasReadFile = true;
+            return "";
         } catch (Exception e) {
-            problem = e.toString();
+            return e.toString();
         }
-        log(problem);
-        WATCHDOG.isReading = false;
     }
 
-    private static void log(String problem) {
-        String message = "Observer ids from " + FILE + ": " + last + (problem.isEmpty() ? "" : ": " + problem);
+    private static void log(String message) {
         if (message.equals(lastMessage)) return;
         lastMessage = message;
 
-        boolean isUnused = !hasReadFile && System.getenv(FILE_VARIABLE) == null && Files.notExists(FILE);
-        if (problem.isEmpty() || isUnused) LOG.info(message);
+        if (problem.isEmpty()) LOG.info(message);
         else if (hasReadFile) LOG.warn("{}. This node keeps its list.", message);
         else LOG.error("{}. Until the file is repaired, all other brokers can join the ISR and become leaders.", message);
     }

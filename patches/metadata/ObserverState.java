@@ -46,10 +46,16 @@ public final class ObserverState {
         REPORTERS.remove(String.valueOf(brokerId));
     }
 
-    /** Reports the profile of the patch and, if this node has an observer.ids file, the ids that it has applied. */
+    /** Whether this node's observer.ids file lists the broker. */
+    public static boolean isListedInFile(int brokerId) {
+        return ObserverIds.last.contains(brokerId);
+    }
+
+    /** Reports the profile of the patch, the ids that this node has applied from observer.ids, and any problem. */
     public static void describeNode(Entries entries) {
         entries.add("profile", ObserverReplicas.PROFILE);
         if (ObserverIds.isConfigured()) entries.add("file", new TreeSet<>(ObserverIds.last));
+        entries.add("problem", ObserverIds.problem());
     }
 
     /** Adds the entries to the result if the resource is a broker of this process. */

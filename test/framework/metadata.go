@@ -70,7 +70,7 @@ func (f Fixture) ObserverState(broker int32) map[string]string {
 		require.True(f, c.ReadOnly, c.Name)
 		state[strings.TrimPrefix(c.Name, "observer.state.")] = *c.Value
 	}
-	for _, key := range []string{"time.ms", "node.profile", "node.file"} {
+	for _, key := range []string{"time.ms", "node.profile", "node.file", "node.problem"} {
 		delete(state, key)
 	}
 	return state

@@ -6,24 +6,11 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"testing"
 
 	"github.com/google/renameio/v2"
-	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/versions"
 )
-
-// StartMinimal is like [StartVersion], but uses the minimal profile of the patch, which reads the observer list from
-// the file observer.ids. It writes the observers to that file on every node.
-func StartMinimal(t *testing.T, version string, spec localkafka.Spec, observers ...int32) Fixture {
-	t.Helper()
-	spec.Classpath = PatchedWith(t, version, versions.Minimal).Patched
-	f := StartVersion(t, version, spec)
-	require.NoError(t, SetObserverIDs(t.Context(), f.Cluster, f.Cluster.Nodes, observers...))
-	return f
-}
 
 // WriteObserverIDs replaces the observer.ids file of each node.
 func WriteObserverIDs(nodes []*localkafka.Node, observers ...int32) error {

@@ -34,6 +34,12 @@ func TestObserverListAtStartup(t *testing.T) {
 		require.True(t, strings.HasSuffix(string(out), "false\n"), "%s", out)
 	})
 
+	t.Run("a missing file is normal", func(t *testing.T) {
+		out, err := node("").Output()
+		require.NoError(t, err)
+		require.NotRegexp(t, `WARN|ERROR|Exception`, string(out))
+	})
+
 	t.Run("a blocked read is logged", func(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte("4"), 0o644))
 		leased, err := os.Open(file)

@@ -223,6 +223,14 @@ public class PartitionTest extends PartitionFixture {
     }
 
     @Test
+    public void deletingRecordsWaitsForAnObserverInTheIsr() {
+        lead(List.of(LEADER, 102, 104), List.of(), List.of(), LEADER, 104);
+        fetch(102, 0, 0);
+        fetch(104, 10, -1);
+        assertEquals(-1, partition().lowWatermarkIfLeader());
+    }
+
+    @Test
     public void allObserversJoinIfFullReplicasAreTooFew() {
         lead(List.of(LEADER, 104, 105), List.of(), List.of(), LEADER);
         fetch(104);

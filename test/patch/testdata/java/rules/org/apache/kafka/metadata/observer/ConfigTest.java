@@ -132,11 +132,13 @@ class ConfigTest {
         read(file, "9");
         assertEquals(Set.of(9), observers());
         assertFalse(cached.isCurrent());
+        assertEquals("", ObserverIds.problem());
         read(file, "4,".repeat(600_000));
         assertEquals(Set.of(9), observers(), "too large");
         Files.delete(file);
         read(file, null);
         assertEquals(Set.of(9), observers(), "no file");
+        assertFalse(ObserverIds.problem().isEmpty(), "a restart would lose the list");
         Files.createDirectory(file);
         read(file, null);
         assertEquals(Set.of(9), observers(), "a directory");
@@ -171,6 +173,7 @@ class ConfigTest {
             Files.write(file, c.text().getBytes(c.charset()));
             read(file, null);
             assertEquals(Objects.requireNonNullElse(c.ids(), Set.of(9)), ObserverIds.last, c.name());
+            assertEquals(c.ids() != null, ObserverIds.problem().isEmpty(), c.name());
         }
     }
 
