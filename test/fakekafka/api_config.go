@@ -92,7 +92,8 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 			if !strings.HasPrefix(entry.Name, "observer.") {
 				continue
 			}
-			if !isDefinedKey(entry.Name) || slices.Contains(slices.Concat(c.spec.Minimal, c.spec.Stock), to.broker) {
+			needsFullPatch := slices.Contains(c.spec.Minimal, to.broker) && !strings.HasPrefix(entry.Name, "observer.note.layout.")
+			if !isDefinedKey(entry.Name) || needsFullPatch || slices.Contains(c.spec.Stock, to.broker) {
 				out.Configs[i].Value = nil
 			}
 		}
@@ -139,6 +140,7 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 	if file := c.observerFileOf(b); file != nil {
 		add("node.file", strings.ReplaceAll(fmt.Sprint(file), " ", ", "))
 	}
+	add("node.problem", b.fileProblem)
 	if isMinimal || !wantsAll {
 		return entries
 	}

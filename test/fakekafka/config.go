@@ -136,11 +136,12 @@ func (c *Cluster) resolveSettings(t *topic) {
 		t.leaseChanges++
 	}
 	t.byRack = false
-	// The files of the leaders and of the controllers can keep a replica out of the ISR.
+	// The files of the leaders and of the active controller can keep a replica out of the ISR.
 	t.observerList, t.configured = nil, false
+	active := c.activeController()
 	for _, n := range c.nodes {
 		leads := slices.ContainsFunc(t.partitions, func(p *partition) bool { return p.Leader == n.id })
-		decides := leads || len(c.spec.Controllers) == 0 || slices.Contains(c.spec.Controllers, n.id)
+		decides := leads || n.id == active || active == none
 		if file := c.observerFileOf(n); file != nil && decides {
 			t.observerList, t.configured = lo.Union(t.observerList, file), true
 		}
@@ -190,8 +191,23 @@ func (c *Cluster) WriteObserverFile(observers []int32, nodes ...int32) {
 	defer c.lock()()
 	for _, id := range nodes {
 		c.nodes[id].observerFile = new(append([]int32{}, observers...))
+		c.nodes[id].fileProblem = ""
 	}
 	c.applyConfigs()
+}
+
+// DamageObserverFile makes the observer.ids file of the nodes unreadable until it is written again. They keep their list.
+func (c *Cluster) DamageObserverFile(nodes ...int32) {
+	defer c.lock()()
+	for _, id := range nodes {
+		c.nodes[id].fileProblem = "java.nio.file.AccessDeniedException: observer.ids"
+	}
+}
+
+// ObserverFile returns the list in a node's observer.ids file.
+func (c *Cluster) ObserverFile(node int32) []int32 {
+	defer c.lock()()
+	return slices.Clone(c.observerFileOf(c.nodes[node]))
 }
 
 // observerFileOf returns nil if the node has no observer.ids file.

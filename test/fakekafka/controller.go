@@ -42,6 +42,9 @@ func (c *Cluster) reconcile() {
 				c.unfence(b)
 			}
 		}
+		for _, t := range c.topics {
+			c.resolveSettings(t) // the files of other nodes may decide now
+		}
 	}
 	c.replicateAll()
 }

@@ -31,7 +31,7 @@ type Outcome struct {
 	Warnings operate.Warnings `json:"warnings,omitzero"`
 	// Progress is the last measured progress of a replica copy. It is set only if the copy was interrupted or failed.
 	Progress *operate.Progress `json:"progress,omitempty"`
-	// File is set if promote or demote changes the observer.ids files.
+	// File is set if the command changes the observer.ids files.
 	File *operate.FileChange `json:"file,omitempty"`
 	// Policies are the settings that the policy command prints.
 	Policies []Policy `json:"policies,omitempty"`

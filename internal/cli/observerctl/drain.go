@@ -31,7 +31,7 @@ func NewDrain(env *Env) *cobra.Command {
 replicas, observers and racks. If the command is interrupted, run it again.
 
 To replace brokers, list their replacements with --to, in the same order. A broker that replaces an observer
-becomes an observer.
+becomes an observer. If the list comes from the observer.ids files, pass --distribute for that.
 
 Requires the ACLs of 'observerctl protect'.`,
 		Example: `  observerctl drain 4 --to 14 --dry-run
@@ -46,6 +46,7 @@ Requires the ACLs of 'observerctl protect'.`,
 	o.addFlags(cmd)
 	f := cmd.Flags()
 	addNodesFlag(f, &o.request.To, "to", "move the replicas only to the broker with this `ID`; repeatable")
+	addDistributeFlag(f, &o.distribute)
 	f.BoolVar(&o.cancel, "cancel", false, "allow new replicas on the drained brokers again")
 	return cmd
 }
@@ -79,7 +80,7 @@ func runDrain(ctx context.Context, env *Env, o *drainOptions) error {
 		return err
 	}
 
-	client, s, err := o.connectToChange(ctx, env)
+	client, s, err := o.connectToMove(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func runDrain(ctx context.Context, env *Env, o *drainOptions) error {
 	plan.Question = fmt.Sprintf("Drain %s?", textutil.Brokers(o.request.Brokers))
 
 	_, err = o.runner.Run(ctx, client, s, plan)
-	return err
+	return withDistributionRemedy(err)
 }
 
 func undrain(ctx context.Context, env *Env, o *drainOptions, client *kafka.Client, s *kafka.Snapshot) error {

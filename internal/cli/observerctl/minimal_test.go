@@ -31,22 +31,27 @@ const (
 	recoverQuorum = "quorum recover --config controller.properties --fenced"
 )
 
-// needFullPatch lists the command lines that must refuse to run if a broker has stock jars or only the minimal patch.
+// needAnyPatch lists the command lines that must refuse to run if a broker has stock jars.
+var needAnyPatch = []string{
+	"demote 3", "protect --all", "protect --all --dry-run", "drain 4", "drain 4 --cancel", "reassign move.json",
+	"reassign --cancel", "salvage forget layout",
+}
+
+// needFullPatch lists the command lines that must also refuse to run if a broker has only the minimal patch.
 var needFullPatch = []string{
-	"promote 4 --topic orders", "demote 3 --ignore-file", "policy", "policy on", "policy --lease 9s",
-	"policy reset --topic orders", "protect --all", "protect --all --dry-run", "drain 4", "drain 4 --cancel",
-	"reassign move.json", "reassign --cancel", "switchover --to d --all",
+	"demote 4 --topic orders", "demote 3 --ignore-file", "policy", "policy on", "policy --lease 9s",
+	"policy reset --topic orders", "protect orders --count 0", "switchover --to d --all",
 	"failover --to d --fenced", "failover --to d --rehearse", "failover --elect-only --fenced",
 	"salvage", "salvage copy x orders --to orders", "salvage export", "salvage report", "salvage forget recovery",
 }
 
 func TestEveryClusterCommandIsTriedWithoutTheFullPatch(t *testing.T) {
 	// watch needs a real clock for its listener, so package watch has its test.
-	haveOwnTests := []string{"lag", "status", "watch", recoverQuorum}
+	haveOwnTests := []string{"lag", "status", "watch", "promote", recoverQuorum}
 	handleOnlyFiles := []string{
 		"quorum", "context", "context add", "context use", "context list", "context delete", "salvage show", "salvage delete",
 	}
-	assert.Empty(t, clusterCommandsWithout(t, slices.Concat(needFullPatch, haveOwnTests, handleOnlyFiles)))
+	assert.Empty(t, clusterCommandsWithout(t, slices.Concat(needAnyPatch, needFullPatch, haveOwnTests, handleOnlyFiles)))
 }
 
 var (
@@ -111,6 +116,11 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 				for _, line := range needFullPatch {
 					c.run(exit.Refused, line, reason)
 				}
+				for _, line := range needAnyPatch {
+					if test.verdict != status.OK {
+						c.run(exit.Refused, line, reason)
+					}
+				}
 				c.run(code, "status --can-restart 2")
 
 				report := c.status(code)
@@ -143,7 +153,7 @@ func TestAdviceWithTheMinimalProfile(t *testing.T) {
 		{
 			"a topic has no observer",
 			func(c *incident) { c.CreateTopic("new", 1, []int32{1, 2, 3}) },
-			kinds{advice.HelpMinimal},
+			kinds{advice.Protect},
 		},
 		{
 			"a promotion was not undone",

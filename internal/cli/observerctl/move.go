@@ -1,6 +1,7 @@
 package observerctl
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -23,6 +24,21 @@ type moveOptions struct {
 	throttle int64
 	backup   string
 	verbose  bool
+	// distribute is the program that writes the observer.ids files, or empty. files is set by connectToMove.
+	distribute string
+	files      operate.Files
+}
+
+// connectToMove is like [changer.connectToChange], but accepts either profile of the patch.
+func (o *moveOptions) connectToMove(
+	ctx context.Context, env *Env, topics ...string,
+) (client *kafka.Client, s *kafka.Snapshot, err error) {
+	if o.files, err = newFiles(env, o.distribute, defaultChangeTimeout); err != nil {
+		return nil, nil, err
+	}
+	client, s, err = o.connectIf(ctx, env, operate.CheckPatch, topics...)
+	o.files.Client = client
+	return client, s, err
 }
 
 func (o *moveOptions) addFlags(cmd *cobra.Command) {
@@ -57,6 +73,7 @@ func (o *moveOptions) newPlanner(
 ) *operate.MovePlanner {
 	return &operate.MovePlanner{
 		Client:   client,
+		Store:    o.files,
 		Rate:     o.throttle * humanize.MByte,
 		Backup:   o.backup,
 		Reporter: moveScreen{moveOptions: o, env: env, introduce: introduce},
@@ -67,6 +84,11 @@ func (s moveScreen) Planned(p operate.MovePreview) {
 	s.outcome.Moves = append(s.outcome.Moves, p.Moves...)
 	s.copies.foreignLimit = p.ForeignRates != ""
 	s.introduce(p.Reassignment)
+	s.showFileChange(s.env, p.Snapshot, p.Config)
+	if n := len(p.Preparation); n > 0 {
+		fmt.Fprintf(s.env.Out, "The list changes only after the full replicas of %s are in sync.\n",
+			textutil.Count(n, "partition"))
+	}
 	s.printMoves(s.env, p.Snapshot, p.Moves, p.Disks)
 	s.printWarnings(s.env, p.Warnings)
 	s.printLimits(s.env, p.Unchecked, p.ForeignRates)

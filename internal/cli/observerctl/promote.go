@@ -1,7 +1,6 @@
 package observerctl
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/advice"
@@ -39,7 +37,7 @@ func (o *changeOptions) addFlags(cmd *cobra.Command) {
 	o.changer.addFlags(cmd)
 	f := cmd.Flags()
 	f.StringSliceVar(&o.request.Topics, "topic", nil, "change only this topic; repeatable, requires KRaft")
-	f.DurationVar(&o.timeout, "timeout", 2*time.Minute, "how long to wait for ISR changes")
+	f.DurationVar(&o.timeout, "timeout", defaultChangeTimeout, "how long to wait for ISR changes")
 }
 
 type planner func(*kafka.Snapshot, operate.Request) (operate.Change, error)
@@ -52,7 +50,7 @@ const (
 
 // NewPromote returns the promote command.
 func NewPromote(env *Env) *cobra.Command {
-	o := &changeOptions{question: "Promote these observers?", result: promoted}
+	o := &changeOptions{question: "Promote these observers?", result: promoted, checkPatch: operate.CheckPatchToPromote}
 	cmd := newChangeCommand(env, o, operate.PlanPromotion, &cobra.Command{
 		Use:   "promote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Promote observers into the ISR",
@@ -77,12 +75,13 @@ Requires the ACLs of 'observerctl status' and, unless only the files change, ALT
 
 // NewDemote returns the demote command.
 func NewDemote(env *Env) *cobra.Command {
-	o := &changeOptions{question: "Demote these brokers?", result: demoted}
+	o := &changeOptions{question: "Demote these brokers?", result: demoted, checkPatch: operate.CheckPatch}
 	return newChangeCommand(env, o, operate.PlanDemotion, &cobra.Command{
 		Use:   "demote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Demote brokers to observers",
 		Long: `Add brokers or racks to the observer list and wait until they have left the ISRs. Writes are not
-interrupted. Racks require KRaft.
+interrupted. The command is refused while a partition without automatic promotion needs one of the brokers to
+reach min.insync.replicas. Racks require KRaft.
 
 Without --topic, only the cluster's default list changes. Topics that have their own list are not affected. A list
 in the observer.ids files changes as with 'observerctl promote'.
@@ -93,13 +92,9 @@ Requires the ACLs of 'observerctl promote'.`,
 	})
 }
 
-func addDistributeFlag(f *pflag.FlagSet, program *string) {
-	f.StringVar(program, "distribute", "", "write the observer.ids files by running this `PROGRAM`")
-}
-
 // newChangeCommand adds the flags and run function that promote and demote share.
 func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra.Command) *cobra.Command {
-	o.shortTimeouts, o.checkPatch = true, operate.CheckPatch
+	o.shortTimeouts = true
 	o.addFlags(cmd)
 	cmd.Flags().StringSliceVar(&o.request.Racks, "rack", nil, "all brokers with this broker.rack; repeatable")
 	cmd.Flags().BoolVar(&o.request.IgnoreFile, "ignore-file", false,
@@ -127,7 +122,7 @@ func newChangeCommand(env *Env, o *changeOptions, planChange planner, cmd *cobra
 }
 
 func runChange(ctx context.Context, env *Env, o *changeOptions, planChange planner) error {
-	distribute, err := o.distributor(env)
+	files, err := newFiles(env, o.distribute, o.timeout)
 	if err != nil {
 		return err
 	}
@@ -146,30 +141,33 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 	if file == nil && o.distribute != "" {
 		return errkind.Refused.Errorf("this list does not come from the observer.ids files; omit --distribute")
 	}
-	o.outcome.File = file
 	for i, step := range c.Undo {
 		if len(step.Targets.Topics) == 0 {
 			c.Undo[i].Targets.Distribute = o.distribute
 		}
 	}
 
-	store := operate.Files{Cluster: client, Snapshot: s, Distribute: distribute}
-	plan := c.Plan(client, store, o.request.Topics, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})
+	files.Client = client
+	plan := c.Plan(client, files, o.request.Topics, operate.ISRWait{Timeout: o.timeout, Progress: o.progress.Show})
 	plan.Question = o.question
 	plan.Show = func() error {
 		printCost(env, operate.CostOf(s, c))
 		printEdits(env, c)
-		printFileChange(env, file)
+		o.showFileChange(env, s, c.Updates)
 		return nil
 	}
 
 	done, err := o.runner.Run(ctx, client, s, plan)
-	if isStored := o.runner.Steps[0].State == operate.StepDone; done || isStored && file == nil {
+	if o.runner.Steps[0].State == operate.StepDone || errors.Is(err, operate.ErrDistribution) {
 		defer o.adviseSteps(env, o.undoGoal(s), c.Undo...)
 	}
+	if errors.Is(err, operate.ErrDistribution) {
+		printPartialEffect(ctx, env, &o.connection, client, c)
+		return withDistributionRemedy(err)
+	}
 	if err != nil && file != nil && o.runner.Confirmed {
-		return fmt.Errorf("%w; %s shows the list of each broker. Also check the controllers' files, and then run this "+
-			"command again", operate.Interruption(err), o.quote(advice.Status))
+		return fmt.Errorf("%w. Check the file on every broker and controller, and then run this command again",
+			operate.Interruption(err))
 	}
 	if errors.Is(err, operate.ErrISRTimeout) {
 		return fmt.Errorf("%w; Kafka continues without this command, and %s shows the progress", err, o.quote(advice.Lag))
@@ -184,30 +182,14 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 	return checkAvailability(ctx, env, &o.connection, client)
 }
 
-// distributor returns the operator's program, or else a distributor that leaves the files to the operator.
-func (o *changeOptions) distributor(env *Env) (operate.Distributor, error) {
-	if o.distribute != "" {
-		return operate.Program(o.distribute, o.timeout)
-	}
-	return func(context.Context, operate.FileChange) error {
-		_, err := fmt.Fprintf(env.Out, "Write the files now. This command waits for up to %s.\n", o.timeout)
-		return err
-	}, nil
-}
-
-func printFileChange(env *Env, c *operate.FileChange) {
-	if c == nil {
-		return
-	}
-	order := "the brokers, and then the controllers"
-	if c.ControllersFirst {
-		order = "the controllers, and then the brokers"
-	}
-	fmt.Fprintf(env.Out, "new content of observer.ids: %s\n", cmp.Or(c.Content, "an empty line"))
-	fmt.Fprintf(env.Out, "order of the nodes: %s\n", order)
-	if len(c.Unreachable) > 0 {
-		fmt.Fprintf(env.Out, "The list cannot be confirmed on %s. Write the file there before the next start.\n",
-			textutil.Brokers(c.Unreachable))
+// printPartialEffect says whether writes work after a distribution that has missed some hosts. During an outage, those
+// are usually just the hosts that are down. It ignores errors, because the command fails anyway.
+func printPartialEffect(ctx context.Context, env *Env, conn *connection, client *kafka.Client, c operate.Change) {
+	limited, cancel := context.WithTimeout(ctx, 2*operate.ApplyTime)
+	defer cancel()
+	_ = operate.Wait(limited, client, c, func(int) {})
+	if a, err := operate.AvailabilityAfterChange(ctx, client); err == nil {
+		printAvailability(env, conn, a)
 	}
 }
 

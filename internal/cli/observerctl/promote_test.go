@@ -27,7 +27,7 @@ import (
 func TestObserversOfTextFile(t *testing.T) {
 	for name, test := range map[string]func(console){
 		"promote": func(c console) {
-			c.runReadOnly(exit.Failed, "promote 4", "observer.ids: 5", "timed out")
+			c.runReadOnly(exit.Failed, "promote 4", "controllers: 5", "timed out")
 			time.AfterFunc(time.Minute, func() { c.WriteObserverFile([]int32{5}, 101, 102, 103, 1, 2, 3, 4, 5) })
 			c.runReadOnly(exit.Done, "promote 4")
 			require.Contains(c.t, c.Partition("orders", 0).ISR, int32(4))

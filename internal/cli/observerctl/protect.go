@@ -35,7 +35,11 @@ The replica counts are stored in the cluster, and are called its layout. Run the
 interruption, or if 'observerctl status' reports that topics differ from the layout.
 
 --all includes the internal topics, which consumer groups and transactions need to survive a failover. --count 0
-(KRaft only) marks a topic as intentionally unprotected.
+(full profile and KRaft only) marks a topic as intentionally unprotected.
+
+A broker that --observer or --rack selects may have replicas already. It becomes an observer only after other
+brokers have replaced it as a full replica. If the list comes from the observer.ids files, pass --distribute; see
+'observerctl help minimal-profile'.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of 'observerctl
 status'.`,
@@ -45,6 +49,7 @@ status'.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.request.Count.Known = cmd.Flags().Changed("count")
 			o.request.Unthrottled = o.throttle == 0
+			o.request.Distributes = o.distribute != ""
 			return o.report(env, func(env *Env) error { return runProtect(cmd.Context(), env, &o) })
 		},
 	}
@@ -55,8 +60,9 @@ status'.`,
 	f.IntVar(&o.request.Count.Value, "count", 0,
 		"observers per partition (default: the stored count, observer.count or 1)")
 	f.IntVar(&o.request.Replicas, "replicas", 0, "full replicas per partition (default: the stored count, if any)")
-	addNodesFlag(f, &o.request.Demote.Brokers, "observer", "first make the broker with this `ID` an observer; repeatable")
-	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "first demote the brokers of this rack; repeatable")
+	addNodesFlag(f, &o.request.Demote.Brokers, "observer", "make the broker with this `ID` an observer; repeatable")
+	f.StringSliceVar(&o.request.Demote.Racks, "rack", nil, "make the brokers of this rack observers; repeatable")
+	addDistributeFlag(f, &o.distribute)
 	return cmd
 }
 
@@ -90,7 +96,7 @@ func runProtect(ctx context.Context, env *Env, o *protectOptions) error {
 		return err
 	}
 
-	client, s, err := o.connectToChange(ctx, env)
+	client, s, err := o.connectToMove(ctx, env)
 	if err != nil {
 		return err
 	}
@@ -113,7 +119,7 @@ func runProtect(ctx context.Context, env *Env, o *protectOptions) error {
 
 	plan.Question = fmt.Sprintf("Store this layout, and move %s?", textutil.Count(len(protection.Moves), "partition"))
 	if done, err := o.runner.Run(ctx, client, s, plan); !done {
-		return err
+		return withDistributionRemedy(err)
 	}
 
 	if unprotect {

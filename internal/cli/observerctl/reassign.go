@@ -66,7 +66,7 @@ func runReassign(ctx context.Context, env *Env, o *reassignOptions, args []strin
 		return errkind.Invalid.Wrap(err)
 	}
 
-	client, s, err := o.connectToChange(ctx, env, topics...)
+	client, s, err := o.connectToMove(ctx, env, topics...)
 	if err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func runReassign(ctx context.Context, env *Env, o *reassignOptions, args []strin
 }
 
 func runCancel(ctx context.Context, env *Env, o *reassignOptions, topics []string) error {
-	client, s, err := o.connectToChange(ctx, env, topics...)
+	client, s, err := o.connectToMove(ctx, env, topics...)
 	if err != nil {
 		return err
 	}

@@ -45,7 +45,11 @@ Requires DESCRIBE_CONFIGS and ALTER_CONFIGS on the cluster.`,
 }
 
 func (o *forgetOptions) run(ctx context.Context, env *Env, name string) error {
-	client, s, err := o.connectToChange(ctx, env)
+	checkPatch := operate.CheckFullPatch
+	if name == kafka.LayoutNote {
+		checkPatch = operate.CheckPatch
+	}
+	client, s, err := o.connectIf(ctx, env, checkPatch)
 	if err != nil {
 		return err
 	}

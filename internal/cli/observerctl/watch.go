@@ -67,7 +67,7 @@ those names.`,
 	f.BoolVar(&o.Protect, "protect", false, "add observers to new topics; requires --state-dir")
 	f.Int64Var(&o.throttle, "throttle", defaultThrottle, "rate limit of --protect per broker in MB/s; 0 for no limit")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only log what --promote and --protect would do")
-	f.DurationVar(&o.Cooldown, "cooldown", 5*time.Minute, "minimum time between two actions on the same broker")
+	f.DurationVar(&o.Cooldown, "cooldown", 5*time.Minute, "minimum time from a promotion to the demotion")
 	f.StringVar(&o.stateDir, "state-dir", "", "keep state across restarts in `DIR`")
 	f.StringVar(&o.auditLog, "audit-log", "", "log every action to `FILE` (default: audit.jsonl in --state-dir)")
 	return cmd

@@ -93,9 +93,9 @@ const (
 const (
 	Unlists                Effect = "unlists"
 	AlignsFiles            Effect = "aligns-files"
+	FinishesPromotion      Effect = "finishes-promotion"
 	AdmitsPromoted         Effect = "admits-promoted"
 	ElectsByHand           Effect = "elects-by-hand"
-	AssignsByHand          Effect = "assigns-by-hand"
 	RelistsObservers       Effect = "relists-observers"
 	ObserversStayInSync    Effect = "observers-stay-in-sync"
 	DeletesInvalidKeys     Effect = "deletes-invalid-keys"

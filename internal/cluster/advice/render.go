@@ -262,9 +262,9 @@ var effectTexts = map[Effect]string{
 
 	Unlists:                "removes this entry from the observer list",
 	AlignsFiles:            "writes the same list on all nodes; or promote instead, if that was your intention",
+	FinishesPromotion:      "writes the same list on all nodes; a demotion is not safe yet",
 	AdmitsPromoted:         "a controller that still lists a broker keeps it out of the ISRs",
 	ElectsByHand:           "follow 'Elect' on that page",
-	AssignsByHand:          "'Set up' on that page shows how to assign the replicas",
 	RelistsObservers:       "makes the cluster's observers apply to these topics again",
 	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
 	DeletesInvalidKeys:     "deletes the keys that brokers ignore",

@@ -179,6 +179,14 @@ func (p Partition) inSyncAfter(e Event) int {
 	return inSync
 }
 
+// IsOneFailureFromStopping reports whether the partition accepts writes, and the failure of one broker would end that
+// until it returns or somebody intervenes. It considers only the ISR, and not the controller quorum.
+func (p Partition) IsOneFailureFromStopping() bool {
+	isr := p.LastingISR()
+	stops := func(broker int32) bool { return p.stateAfter(Event{Lost: []int32{broker}}, false) != Writable }
+	return p.State() == Writable && len(isr) <= p.MinISR() && slices.ContainsFunc(isr, stops)
+}
+
 // Impact counts the partitions whose state an event changes.
 type Impact struct {
 	// Stops counts the partitions that stop accepting writes.

@@ -198,6 +198,10 @@ func (p Partition) NeedsObservers() bool {
 	return p.FullInSync() < max(p.MinISR(), p.promoteBelow(nil))
 }
 
+// AwaitsPromotion reports whether too few full replicas are in sync, and the leader admits no observer by itself. An
+// observer that leaves such an ISR, if only for a restart, stays outside until somebody promotes it.
+func (p Partition) AwaitsPromotion() bool { return !p.AutoPromotes() && p.NeedsObservers() }
+
 // IsSurplus reports whether the replica is an observer that is in the ISR but no longer needed there. The leader
 // removes such an observer replica.lag.time.max.ms after a full replica has returned. Clients cannot see that timer, so
 // they must expect the removal at any moment.

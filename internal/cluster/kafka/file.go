@@ -1,11 +1,14 @@
 package kafka
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/samber/lo"
+
+	"observer-patch/internal/textutil"
 )
 
 // The observer list has a second place besides the cluster's configuration: the observer.ids file on each node. The
@@ -20,17 +23,41 @@ const nodeStateKey = stateKey + ".node"
 
 // nodeState is what a broker reports about its patch.
 type nodeState struct {
-	minimal bool
+	patched, minimal bool
 	// file is unknown if the broker has no observer.ids file.
 	file Value[ObserverList]
+	// problem is why the broker cannot read that file, or empty.
+	problem string
 }
 
 func parseNodeState(entries map[string]string) nodeState {
 	ids, hasFile := entries[nodeStateKey+".file"]
 	return nodeState{
+		patched: len(entries) > 0,
 		minimal: entries[nodeStateKey+".profile"] == "minimal",
 		file:    Value[ObserverList]{Value: NewObserverList(parseIDs(strings.Trim(ids, "[]")), nil), Known: hasFile},
+		problem: textutil.Sanitize(entries[nodeStateKey+".problem"]),
 	}
+}
+
+// withNodes returns the configuration with the observer.ids files that the brokers report, if any of them uses one.
+func (o Observers) withNodes(views []observerView) Observers {
+	files, problems := map[int32]ObserverList{}, map[int32]string{}
+	for _, view := range views {
+		if view.patched {
+			files[view.broker] = view.file.Value
+		}
+		if view.problem != "" {
+			problems[view.broker] = view.problem
+		}
+	}
+
+	usesFile := func(view observerView) bool { return view.file.Known || view.minimal }
+	if len(problems) == 0 && !slices.ContainsFunc(views, usesFile) {
+		return o
+	}
+	o.FileProblems = problems
+	return o.WithFiles(files)
 }
 
 // WithFiles returns the configuration with the given observer.ids files, by broker.
@@ -53,9 +80,40 @@ func (o *Observers) FilesDiffer() bool {
 	return o.UsesFile() && !lo.EveryBy(lo.Values(o.Files), o.defaultList.Value.Equal)
 }
 
-// BrokersByFile groups the brokers that have the same list in their observer.ids files.
-func (o *Observers) BrokersByFile() [][]int32 {
-	return lo.PartitionBy(slices.Sorted(maps.Keys(o.Files)), func(id int32) string { return o.Files[id].String() })
+// Value returns the present value of a key of [ConfigUpdates], or "" if it has none.
+func (o *Observers) Value(key string) string {
+	if key == FileKey {
+		return o.defaultList.Value.joinIDs(",")
+	}
+	return o.Configs[key]
+}
+
+// HasList reports whether the topic has an observer list, even an empty one, in either place.
+func (o *Observers) HasList(topic string) bool { return o.ListOf(topic).Stored || o.UsesFile() }
+
+// Disputed returns the brokers that only some of the observer.ids files list, if those files are in use.
+func (o *Observers) Disputed() []int32 {
+	return lo.Filter(o.defaultList.Value.IDs, func(id int32, _ int) bool {
+		omits := func(file ObserverList) bool { return !slices.Contains(file.IDs, id) }
+		return o.UsesFile() && slices.ContainsFunc(lo.Values(o.Files), omits)
+	})
+}
+
+// DescribeFiles returns a sentence for each list that brokers have in their observer.ids files.
+func (o *Observers) DescribeFiles() []string {
+	alike := lo.PartitionBy(slices.Sorted(maps.Keys(o.Files)), func(id int32) string { return o.Files[id].String() })
+	return lo.Map(alike, func(brokers []int32, _ int) string {
+		return fmt.Sprintf("The observer.ids file of %s lists: %s.", textutil.Brokers(brokers), o.Files[brokers[0]])
+	})
+}
+
+// DescribeFileProblems returns a sentence for each distinct problem in [Observers.FileProblems].
+func (o *Observers) DescribeFileProblems() []string {
+	alike := lo.PartitionBy(slices.Sorted(maps.Keys(o.FileProblems)), func(id int32) string { return o.FileProblems[id] })
+	return lo.Map(alike, func(brokers []int32, _ int) string {
+		return fmt.Sprintf("The observer.ids file of %s cannot be read: %s.",
+			textutil.Brokers(brokers), o.FileProblems[brokers[0]])
+	})
 }
 
 // FileUpdates returns the updates that write list to the observer.ids files.

@@ -229,9 +229,11 @@ type Observers struct {
 	Configs map[string]string
 	// Invalid maps the stored keys that brokers ignore to the reason.
 	Invalid map[string]string
-	// Files maps each responsive broker to the list in its observer.ids file. It is empty if no broker has such a file, or
-	// needs one. The files of dedicated controllers cannot be read.
+	// Files maps each responsive, patched broker to the list in its observer.ids file. It is empty if no broker has such a
+	// file, or needs one. The files of dedicated controllers cannot be read.
 	Files map[int32]ObserverList
+	// FileProblems maps each broker that cannot read its file to the reason. Such a broker keeps its earlier list.
+	FileProblems map[int32]string
 
 	// defaultList is the stored default list, or else the one from the files.
 	defaultList ListSetting
@@ -395,15 +397,17 @@ func (o *Observers) With(updates ConfigUpdates) Observers {
 		}
 	}
 
-	files := o.Files
+	after := ParseObservers(configs, o.ZooKeeper)
 	if list, found := updates.File(); found {
-		files = lo.MapValues(files, func(ObserverList, int32) ObserverList { return list })
+		return after.WithFiles(lo.MapValues(o.Files, func(ObserverList, int32) ObserverList { return list }))
 	}
-	return ParseObservers(configs, o.ZooKeeper).WithFiles(files)
+	after.FileProblems = o.FileProblems
+	return after.WithFiles(o.Files)
 }
 
 // Reflects reports whether the updates are known to have been applied.
 func (o *Observers) Reflects(updates ConfigUpdates) bool {
 	after := o.With(updates)
-	return !o.Unknown && maps.Equal(o.Configs, after.Configs) && maps.EqualFunc(o.Files, after.Files, ObserverList.Equal)
+	sameFiles := maps.EqualFunc(o.Files, after.Files, ObserverList.Equal) && maps.Equal(o.FileProblems, after.FileProblems)
+	return !o.Unknown && maps.Equal(o.Configs, after.Configs) && sameFiles
 }

@@ -40,22 +40,25 @@ func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooK
 		return err
 	}
 
-	common := mostCommonConfig(views)
-	files, usesFiles := map[int32]ObserverList{}, false
-	for _, view := range views {
-		b := s.broker(view.broker)
-		files[b.ID] = view.file.Value
-		usesFiles = usesFiles || view.file.Known || view.minimal
-		b.Minimal = view.minimal
-		b.Unpatched = view.hidden && !view.minimal
-		b.Outdated = !view.hidden && !maps.Equal(view.config, common)
-		b.OutdatedSettings = b.Outdated && !SameSettings(view.config, common)
+	// The minimal profile hides the settings but shows the layout. Its view counts unless another broker shows more.
+	visible := lo.Reject(views, func(view observerView, _ int) bool { return view.hidden })
+	if len(visible) == 0 {
+		visible = lo.Filter(views, func(view observerView, _ int) bool { return view.minimal })
 	}
 
-	s.Observers = ParseObservers(common, zooKeeper)
-	if usesFiles {
-		s.Observers = s.Observers.WithFiles(files)
+	common := mostCommonConfig(visible)
+	for _, view := range visible {
+		b := s.broker(view.broker)
+		b.Outdated = !maps.Equal(view.config, common)
+		b.OutdatedSettings = b.Outdated && !SameSettings(view.config, common)
 	}
+	for _, view := range views {
+		b := s.broker(view.broker)
+		b.Minimal = view.minimal
+		b.Unpatched = view.hidden && !view.minimal
+	}
+
+	s.Observers = ParseObservers(common, zooKeeper).withNodes(views)
 	return nil
 }
 
@@ -100,12 +103,12 @@ func (c *Client) observerViews(ctx context.Context, s *Snapshot, alive []int32) 
 	return views, first
 }
 
-// mostCommonConfig returns the configuration that most patched brokers have, or nil if there is none.
+// mostCommonConfig returns the configuration that most of the brokers have, or nil if there is none.
 func mostCommonConfig(views []observerView) (common map[string]string) {
 	most := 0
 	for _, view := range views {
-		agrees := func(other observerView) bool { return !other.hidden && maps.Equal(view.config, other.config) }
-		if votes := lo.CountBy(views, agrees); !view.hidden && votes > most {
+		agrees := func(other observerView) bool { return maps.Equal(view.config, other.config) }
+		if votes := lo.CountBy(views, agrees); votes > most {
 			common = view.config
 			most = votes
 		}

@@ -32,7 +32,7 @@ func (pl *Planner) Drift(ignored []string) Drift {
 	s := pl.snapshot
 	for i := range s.Topics {
 		t := &s.Topics[i]
-		governed := pl.Governs(s, t) && !slices.Contains(ignored, t.Name) && s.Observers.Of(t.Name).List.Stored
+		governed := pl.Governs(s, t) && !slices.Contains(ignored, t.Name) && s.Observers.HasList(t.Name)
 		var shape Shape
 		var pool Pool
 		if governed {
@@ -88,7 +88,7 @@ func (pl *Planner) PromotedFrom() []kafka.ObserverList {
 		t := &s.Topics[i]
 		list := s.Observers.Of(t.Name).List
 		stored := pl.Shapes[keyOf(t)].Counts()
-		if stored.Observers == 0 || !list.Stored || s.Observers.Exempt(t.Name) {
+		if stored.Observers == 0 || !s.Observers.HasList(t.Name) || s.Observers.Exempt(t.Name) {
 			continue
 		}
 

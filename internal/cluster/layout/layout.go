@@ -22,7 +22,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-const note = "layout"
+const note = kafka.LayoutNote
 
 // Layout is the stored layout of a cluster. Create one with [Load].
 type Layout struct {

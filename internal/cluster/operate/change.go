@@ -26,6 +26,9 @@ type Change struct {
 	Edits []Edit
 	// Notes describe side effects and limits of the change, one line each.
 	Notes []string
+	// UncleanTopics lists the topics in which Kafka may elect a promoted replica that lacks acknowledged records, because
+	// they have unclean.leader.election.enable.
+	UncleanTopics []string
 	// Undo holds the steps that restore the previous roles, in order.
 	Undo []advice.Step
 	// Brokers are the online brokers that the request selects.
@@ -88,9 +91,10 @@ func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
 type Cost struct {
 	// Shrunk counts the partitions whose ISR shrinks.
 	Shrunk int
-	// AtMinISR counts the shrunk ISRs that are left at exactly min.insync.replicas.
+	// AtMinISR counts the demoted brokers' partitions that then need all members of their ISR to accept writes.
 	AtMinISR int
-	// Deferred counts the partitions whose ISR keeps a demoted broker until more full replicas are in sync.
+	// Deferred counts the partitions whose ISR keeps a demoted broker until more full replicas are in sync. They have
+	// automatic promotion, or the demotion would be refused.
 	Deferred int
 	// Permanent counts the partitions whose ISR keeps a demoted broker because they have fewer full replicas than
 	// min.insync.replicas.
@@ -122,6 +126,9 @@ func CostOf(s *kafka.Snapshot, c Change) Cost {
 		if slices.ContainsFunc(p.Replicas, listed) && !p.HasObserver() {
 			cost.NoObserver++
 		}
+		if slices.ContainsFunc(p.Replicas, listed) && p.State() == health.Writable && len(p.LastingISR()) == p.MinISR() {
+			cost.AtMinISR++
+		}
 
 		switch {
 		case !p.HasLeader() || !slices.ContainsFunc(p.ISR, demoted):
@@ -133,9 +140,6 @@ func CostOf(s *kafka.Snapshot, c Change) Cost {
 			cost.Deferred++
 		default:
 			cost.Shrunk++
-			if p.FullInSync() == p.MinISR() {
-				cost.AtMinISR++
-			}
 			if demoted(p.Leader) {
 				cost.LeaderChanges++
 			}
@@ -207,12 +211,19 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 			}
 		}
 		progress(left)
-
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(max(pollInterval, pollBackoff*time.Since(start))):
+		if err := pauseAfterPoll(ctx, start); err != nil {
+			return err
 		}
+	}
+}
+
+// pauseAfterPoll waits before the next poll, given the start of the last one. It returns ctx.Err() if ctx ends first.
+func pauseAfterPoll(ctx context.Context, start time.Time) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(max(pollInterval, pollBackoff*time.Since(start))):
+		return nil
 	}
 }
 

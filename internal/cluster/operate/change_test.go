@@ -105,18 +105,13 @@ func TestDemotionCost(t *testing.T) {
 			pending:   1,
 		},
 		{
-			name:      "the broker stays in the ISR while min ISR depends on it",
-			partition: "isr=1,4",
-			want:      operate.Cost{Deferred: 1},
+			name:      "with automatic promotion, the broker stays in the ISR while min ISR depends on it",
+			partition: "isr=1,4\nconfig promotion=under-min-isr",
+			want:      operate.Cost{Deferred: 1, AtMinISR: 1},
 		},
 		{name: "demoting a broker outside the ISR costs nothing", partition: "isr=1,2,3", want: operate.Cost{}},
-		{
-			name:      "the broker stays in the ISR while it is the only member",
-			partition: "isr=4",
-			want:      operate.Cost{Deferred: 1},
-		},
-		{name: "no leader", partition: "isr=4 leader=none", want: operate.Cost{}},
-		{name: "too few full replicas", partition: "replicas=1,4", want: operate.Cost{Permanent: 1}},
+		{name: "the ISR is at min ISR already", partition: "isr=1,2", want: operate.Cost{AtMinISR: 1}},
+		{name: "too few full replicas", partition: "replicas=1,4 isr=1,4", want: operate.Cost{Permanent: 1, AtMinISR: 1}},
 		{name: "too few after a move", partition: "removing=2,3", want: operate.Cost{Permanent: 1}},
 		{
 			name:      "under-replicated",
@@ -124,7 +119,7 @@ func TestDemotionCost(t *testing.T) {
 			want:      operate.Cost{Deferred: 1},
 		},
 		{name: "the topic has its own list", partition: "\nconfig topic.orders.racks=", want: operate.Cost{}},
-		{name: "no other replica", partition: "replicas=4 isr=4", want: operate.Cost{NoObserver: 1}},
+		{name: "no other replica", partition: "replicas=4 isr=4", want: operate.Cost{NoObserver: 1, AtMinISR: 1}},
 	}
 	for _, c := range tests {
 		t.Run(c.name, func(t *testing.T) {
@@ -224,5 +219,18 @@ func TestSettingCostsNameTopicsWithoutObservers(t *testing.T) {
 			costs := operate.SettingCosts(kafkatest.Snapshot(t, racks+"config max.lag.ms=2000\n"+c.cluster), nil)
 			assert.Equal(t, c.warns, slices.Contains(costs, warning), costs)
 		})
+	}
+}
+
+func TestANeededBrokerIsNotDemoted(t *testing.T) {
+	for name, partition := range map[string]string{
+		"min ISR depends on it":    "isr=1,4",
+		"it is the only member":    "isr=4",
+		"it is restarting":         "isr=1",
+		"it was the last to leave": "isr=4 leader=none",
+	} {
+		s := kafkatest.Snapshot(t, "broker 1 a\nbroker 2 b\nbroker 3 c\nbroker 4 d\norders-0 replicas=1,2,3,4 "+partition)
+		_, err := operate.PlanDemotion(s, operate.Request{Brokers: []int32{4}})
+		assert.Equal(t, errkind.Refused, errkind.Of(err), name)
 	}
 }

@@ -26,6 +26,9 @@ type DrainRequest struct {
 	To []int32
 	// Unthrottled has the same meaning as in [ProtectRequest].
 	Unthrottled bool
+
+	// distributed is set in the later rounds of a drain, when the observer.ids files have been written.
+	distributed bool
 }
 
 // PlanDrain plans to replace each replica on the brokers with a replica of the same role, in the same rack if possible.
@@ -183,14 +186,22 @@ func (r DrainRequest) checkRoles(s *kafka.Snapshot) error {
 func (r DrainRequest) inheritRoles(s *kafka.Snapshot, plan *Reassignment) error {
 	ownList := func(kafka.ObserverList) bool { return true }
 	for _, scope := range append([]string{kafka.ClusterDefault}, overridesWhere(s, ownList)...) {
-		list := s.Observers.Own(scope).List.Value
+		list := s.Observers.ListOf(scope).Value
 		listed := func(id int32) bool { return list.Contains(s.Broker(id)) }
-		successors := lo.Filter(r.To, func(id int32, i int) bool {
+		heirs := lo.Filter(r.To, func(_ int32, i int) bool {
 			if len(r.To) == len(r.Brokers) {
-				return !listed(id) && listed(r.Brokers[i])
+				return listed(r.Brokers[i])
 			}
-			return !listed(id) && lo.EveryBy(r.Brokers, listed)
+			return lo.EveryBy(r.Brokers, listed)
 		})
+		successors := lo.Reject(heirs, func(id int32, _ int) bool { return listed(id) })
+		extended := kafka.NewObserverList(slices.Concat(list.IDs, successors), list.Racks)
+
+		// Write the files even if the brokers have the list, because an earlier run may have missed a controller.
+		inFiles := Request{}.editsFile(s, scope)
+		if inFiles && len(heirs) > 0 && !r.distributed {
+			maps.Copy(plan.Config, kafka.FileUpdates(extended))
+		}
 		if len(successors) == 0 {
 			continue
 		}
@@ -202,8 +213,9 @@ func (r DrainRequest) inheritRoles(s *kafka.Snapshot, plan *Reassignment) error 
 			}
 		}
 
-		extended := kafka.NewObserverList(slices.Concat(list.IDs, successors), list.Racks)
-		maps.Copy(plan.Config, s.Observers.ListUpdates(scope, extended))
+		if !inFiles {
+			maps.Copy(plan.Config, s.Observers.ListUpdates(scope, extended))
+		}
 		subject := "observers"
 		if scope != kafka.ClusterDefault {
 			subject = "observers of " + scope

@@ -16,23 +16,19 @@ import (
 )
 
 // distribute runs a shell script as the operator's program, in a new working directory.
-func distribute(t *testing.T, script string, timeout time.Duration, change operate.FileChange) error {
+func distribute(t *testing.T, script string, timeout time.Duration, content string) (string, error) {
 	t.Chdir(t.TempDir())
 	require.NoError(t, os.WriteFile("program", []byte("#!/bin/sh\n"+script), 0o755))
 	program, err := operate.Program("./program", timeout)
 	require.NoError(t, err)
-	return program(t.Context(), change)
+	return program(t.Context(), content)
 }
 
-func TestProgramGetsTheListAndTheOrder(t *testing.T) {
-	for want, change := range map[string]operate.FileChange{
-		"[][controllers-first]": {ControllersFirst: true},
-		"[4,5][brokers-first]":  {Content: "4,5"},
-	} {
-		require.NoError(t, distribute(t, `printf '[%s]' "$@" > arguments`, time.Minute, change))
-		got, err := os.ReadFile("arguments")
+func TestProgramGetsTheListAndReturnsItsWarnings(t *testing.T) {
+	for _, content := range []string{"", "4,5"} {
+		output, err := distribute(t, `printf '[%s]' "$@" >&2`, time.Minute, content)
 		require.NoError(t, err)
-		assert.Equal(t, want, string(got))
+		assert.Equal(t, "["+content+"]", output)
 	}
 }
 
@@ -46,12 +42,13 @@ func TestProgramMustBeExecutable(t *testing.T) {
 }
 
 func TestProgramThatFailsIsQuoted(t *testing.T) {
-	err := distribute(t, "seq 1000; echo 'kafka-2: disk full' >&2; exit 3", time.Minute, operate.FileChange{})
+	_, err := distribute(t, "seq 1000; echo 'kafka-2: disk full' >&2; exit 3", time.Minute, "4")
 	assert.ErrorContains(t, err, "kafka-2: disk full")
 }
 
 func TestProgramThatHangsIsKilledWithItsChildren(t *testing.T) {
-	require.Error(t, distribute(t, "sleep 3600 & echo $! > child; wait", 3*time.Second, operate.FileChange{}))
+	_, err := distribute(t, "sleep 3600 & echo $! > child; wait", 3*time.Second, "4")
+	require.ErrorIs(t, err, operate.ErrDistribution)
 	text, err := os.ReadFile("child")
 	require.NoError(t, err)
 	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))

@@ -25,6 +25,8 @@ const WaveSize = 500
 // Mover carries out reassignments.
 type Mover struct {
 	Client *kafka.Client
+	// Store receives the updates of [Mover.Configure]. Nil means the cluster's configuration.
+	Store safety.Store
 	// Before is the snapshot from which the moves were planned.
 	Before *kafka.Snapshot
 	// Topics must include the topic of every move. Throttles that earlier runs left on these topics are removed.
@@ -50,14 +52,15 @@ func (m *Mover) Configure(ctx context.Context, updates kafka.ConfigUpdates) erro
 		// Modify updates in place, because ApplyIf submits that map after this check returns.
 		maps.Copy(updates, rebased)
 		for _, key := range slices.Sorted(maps.Keys(updates)) {
-			if !lo.HasKey(rebased, key) && s.Observers.Configs[key] != m.Before.Observers.Configs[key] {
+			if !lo.HasKey(rebased, key) && s.Observers.Value(key) != m.Before.Observers.Value(key) {
 				return advice.Refusef("another client has changed %s since the plan was made; run the command again", key)
 			}
 		}
-		return nil
+		return checkDemotion(s, updates)
 	}
 
-	if err := safety.ApplyIf(ctx, m.Client, safety.Plan{Config: updates}, m.Accepted, unchanged); err != nil {
+	plan := safety.Plan{Config: updates, Store: m.Store}
+	if err := safety.ApplyIf(ctx, m.Client, plan, m.Accepted, unchanged); err != nil {
 		return err
 	}
 

@@ -9,6 +9,7 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs/outdir"
 	"observer-patch/internal/textutil"
@@ -17,6 +18,8 @@ import (
 // MovePlanner turns the reassignments of one command into plans for a [Runner]. The caller sets [Plan.Question].
 type MovePlanner struct {
 	Client *kafka.Client
+	// Store receives [Reassignment.Config]. Nil means the cluster's configuration.
+	Store safety.Store
 	// Rate is in bytes per second per receiving broker; 0 is unlimited.
 	Rate int64
 	// Backup, if set, is the path of a new file to which the original assignments are written before the first move.
@@ -92,6 +95,7 @@ func (mp *MovePlanner) newPlan(p MovePreview, named []string) (*Plan, *Mover) {
 	}
 	mover := &Mover{
 		Client:   mp.Client,
+		Store:    mp.Store,
 		Before:   p.Snapshot,
 		Topics:   p.Topics,
 		Rate:     mp.Rate,
@@ -117,6 +121,24 @@ func (mp *MovePlanner) addSteps(plan *Plan, mover *Mover, r Reassignment) {
 		})
 	}
 
+	move := func(ctx context.Context, moves []Move) (int, error) {
+		mover.Accepted = plan.Accepted
+		moved, err := mover.Run(ctx, moves)
+		if err != nil {
+			return 0, advice.Errorf(
+				"%w. Submitted copies continue in Kafka. %s to finish the move and remove the throttle, or run %s",
+				Interruption(err), again, advice.Step{Kind: advice.CancelReassignment})
+		}
+		return moved, nil
+	}
+
+	if len(r.Preparation) > 0 {
+		plan.Add("add the full replicas", func(ctx context.Context) error {
+			_, err := move(ctx, r.Preparation)
+			return err
+		})
+	}
+
 	plan.Add("store the layout", func(ctx context.Context) error {
 		mover.Accepted = plan.Accepted
 		return mover.Configure(ctx, r.Config)
@@ -127,17 +149,11 @@ func (mp *MovePlanner) addSteps(plan *Plan, mover *Mover, r Reassignment) {
 		name = "move the replicas"
 	}
 	plan.Add(name, func(ctx context.Context) error {
-		moved, err := mover.Run(ctx, r.Moves)
-		if err != nil {
-			return advice.Errorf(
-				"%w. Submitted copies continue in Kafka. %s to finish the move and remove the throttle, or run %s",
-				Interruption(err), again, advice.Step{Kind: advice.CancelReassignment})
-		}
-
-		if len(r.Moves) > 0 {
+		moved, err := move(ctx, r.Moves)
+		if err == nil && len(r.Moves) > 0 {
 			mp.Reporter.Moved(moved)
 		}
-		return nil
+		return err
 	})
 }
 
@@ -185,6 +201,7 @@ func (mp *MovePlanner) Drain(
 	if err != nil {
 		return nil, err
 	}
+	request.distributed = true
 
 	plan.Add("move new partitions, and finish", func(ctx context.Context) error {
 		for {

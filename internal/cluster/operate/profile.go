@@ -13,15 +13,24 @@ import (
 // A single broker that ignores the observer list is enough to refuse, because it can become the leader of any partition
 // that it hosts.
 func CheckPatch(s *kafka.Snapshot) error {
-	patched, unpatched := s.PatchedBrokers()
-	if len(unpatched) > 0 {
+	if _, unpatched := s.PatchedBrokers(); len(unpatched) > 0 {
 		return advice.Refusef("the observers cannot be seen or changed: that needs the patch on every running broker, "+
-			"but there are stock jars on %s. Install the patch; until then, only %s works",
+			"but there are stock jars on %s. Install the patch; meanwhile, %s shows the replicas",
 			textutil.Brokers(unpatched), advice.Step{Kind: advice.Lag})
+	}
+	return CheckPatchToPromote(s)
+}
+
+// CheckPatchToPromote is like [CheckPatch], but accepts stock jars on some of the brokers. They already treat every
+// replica as promoted.
+func CheckPatchToPromote(s *kafka.Snapshot) error {
+	patched, unpatched := s.PatchedBrokers()
+	if len(patched) == 0 && len(unpatched) > 0 {
+		return CheckPatch(s)
 	}
 
 	// Only brokers with the full profile show the values of observer.* settings.
-	showsSettings := len(s.Observers.Configs) > 0
+	showsSettings := s.Observers.NeedsFullPatch()
 	if minimal := s.MinimalBrokers(); len(minimal) > 0 && showsSettings {
 		return advice.Refusef("the observers cannot be seen or changed: the cluster has observer.* settings, which the "+
 			"minimal profile on %s ignores. Finish the change of profile; see %s", textutil.Brokers(minimal), minimalPage)
@@ -46,6 +55,11 @@ func CheckFullPatch(s *kafka.Snapshot) error {
 			"%s has the manual procedure", textutil.Brokers(minimal), minimalPage)
 	}
 	return CheckPatch(s)
+}
+
+// hasOverrides reports whether topics can have observer settings of their own. That needs the full profile and KRaft.
+func hasOverrides(s *kafka.Snapshot) bool {
+	return !s.Observers.ZooKeeper && len(s.MinimalBrokers()) == 0
 }
 
 var minimalPage = advice.Step{Kind: advice.HelpMinimal}

@@ -100,9 +100,15 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 		topics = append(topics, overridesWhere(s, func(kafka.ObserverList) bool { return true })...)
 	}
 
+	// While the files differ, the new list demotes each broker that it retains on the nodes that have omitted it so far.
+	if len(r.Topics) == 0 {
+		needed, _ := neededDespite(s, kafka.FileUpdates(s.Observers.ListOf(kafka.ClusterDefault).Value))
+		r.Brokers = lo.Union(r.Brokers, needed)
+	}
+
 	c := newChange()
 	for _, topic := range topics {
-		if !s.Observers.Of(topic).List.Stored && !s.Observers.UsesFile() { // there are no observers
+		if !s.Observers.HasList(topic) { // there are no observers
 			c.Edits = append(c.Edits, Edit{Topic: topic})
 			continue
 		}
@@ -116,7 +122,53 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 	if len(offline) > 0 {
 		c.note("Not waiting for offline %s.", textutil.Brokers(offline))
 	}
+
+	for p := range health.Partitions(s) {
+		isPromoted := func(b int32) bool { return p.IsObserver(b) && c.joins(p, b) }
+		if p.Topic.UncleanElection && slices.ContainsFunc(p.Replicas, isPromoted) {
+			c.UncleanTopics = append(c.UncleanTopics, p.Topic.Name)
+		}
+	}
+	c.UncleanTopics = slices.Compact(c.UncleanTopics)
+	if len(c.UncleanTopics) > 0 {
+		c.note("%s", advice.UncleanPromotionRisk(textutil.JoinFirst(c.UncleanTopics)))
+	}
 	return c, nil
+}
+
+// neededDespite returns the brokers that the updates demote although partitions need them to reach min.insync.replicas,
+// and the names of those partitions.
+func neededDespite(s *kafka.Snapshot, updates kafka.ConfigUpdates) (brokers []int32, partitions []string) {
+	var disputed []int32
+	if _, changesFiles := updates.File(); changesFiles {
+		disputed = s.Observers.Disputed()
+	}
+
+	after := *s
+	after.Observers = s.Observers.With(updates)
+	for p := range health.Partitions(&after) {
+		demoted := lo.Filter(p.Replicas, func(b int32, _ int) bool {
+			return p.IsObserver(b) && (!s.Observer(p.Topic, p.Partition, b) || slices.Contains(disputed, b))
+		})
+		if len(demoted) > 0 && p.AwaitsPromotion() {
+			brokers = lo.Union(brokers, demoted)
+			partitions = append(partitions, p.Name())
+		}
+	}
+	slices.Sort(brokers)
+	return brokers, partitions
+}
+
+// checkDemotion refuses updates that demote a broker which a partition needs. The leader would keep it in the ISR for
+// now, but would not admit it again after a restart.
+func checkDemotion(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
+	brokers, partitions := neededDespite(s, updates)
+	if len(brokers) == 0 {
+		return nil
+	}
+	return advice.Refusef("writes to %s depend on %s, because too few other replicas are in sync, and an observer "+
+		"would not rejoin the ISR after a restart. First restore the other replicas; %s shows how",
+		textutil.JoinFirst(partitions), textutil.Brokers(brokers), advice.Step{Kind: advice.Status})
 }
 
 // unlist removes the selected brokers from the topic's list. A rack that is only partly promoted is replaced by the IDs
@@ -157,7 +209,8 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 }
 
 // PlanDemotion plans the addition of brokers to observer lists. It returns an [errkind.Refused] error if a broker, a
-// rack or the configuration is unknown, or if only observers would remain online.
+// rack or the configuration is unknown, if only observers would remain online, or if a partition without automatic
+// promotion needs one of the brokers to reach min.insync.replicas.
 func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 	if err := checkRequest(s, r, kafka.ObserverList{}); err != nil {
 		return Change{}, err
@@ -165,8 +218,7 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 
 	if len(r.Racks) > 0 && (s.Observers.ZooKeeper || r.editsFile(s, scopes(r.Topics)[0])) {
 		return Change{}, advice.Refusef("listing a rack requires KRaft, and a list in the cluster's configuration; "+
-			"specify its brokers instead, including any offline ones: %s",
-			Request{Brokers: s.BrokersWhere(r.selects)}.Step(advice.Demote))
+			"specify %s instead, and any offline brokers of that rack", textutil.Brokers(s.BrokersWhere(r.selects)))
 	}
 
 	c := newChange()
@@ -190,7 +242,7 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 				"surrounding spaces; specify the brokers by ID", e.After)
 		}
 	}
-	return c, nil
+	return c, checkDemotion(s, c.Updates)
 }
 
 // list adds the selected brokers to the topic's observer list. Adding a rack removes the IDs of its brokers.

@@ -306,7 +306,7 @@ func TestPlanRefusals(t *testing.T) {
 			command: "elect",
 			refusal: "broker 4 has records of x-1",
 		},
-		{name: "a rack cannot be listed in the file", config: inFiles, command: "demote --rack a", refusal: "demote 1 2"},
+		{name: "a rack cannot be listed in the file", config: inFiles, command: "demote --rack a", refusal: "brokers 1 and 2"},
 		{
 			name:    "the minimal profile has no lists per topic",
 			config:  inFiles + "\nminimal",
@@ -334,7 +334,7 @@ func TestPlanRefusals(t *testing.T) {
 			name:    "a rack with ZooKeeper",
 			config:  "\nzookeeper",
 			command: "demote --rack c",
-			refusal: "'observerctl demote 4 5'",
+			refusal: "brokers 4 and 5",
 		},
 		{name: "a topic with ZooKeeper", config: "\nzookeeper", command: "demote 4 --topic x", refusal: "require KRaft"},
 		{

@@ -43,8 +43,11 @@ func (sel TopicSelection) resolve(s *kafka.Snapshot) ([]*kafka.Topic, error) {
 // is the topic's [layout.Shape].
 type ProtectRequest struct {
 	Topics TopicSelection
-	// Demote selects the brokers that become observers first, if any.
+	// Demote selects the brokers that become observers, if any.
 	Demote Request
+	// Distributes is set if the operator has a program for the observer.ids files. Without one, the full profile stores
+	// the new list in the cluster instead.
+	Distributes bool
 	// Count is the number of observers per partition, and Replicas the number of full replicas. A value that is given
 	// is stored in the layout; a missing value comes from [layout.Planner.ShapeOf]. A Count of 0 marks the named topics
 	// as intentionally unprotected.
@@ -145,7 +148,26 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	if out.Moves, err = Moves(&after, assignments); err != nil {
 		return out, err
 	}
+	if out.Preparation, err = Moves(s, replacements(s, &after, out.Moves)); err != nil {
+		return out, err
+	}
 	return out, out.store(s, planner.Layout)
+}
+
+// replacements returns the assignments that give partitions their full replicas while the brokers that become observers
+// are still full replicas themselves. If the demotion came first, one restart during the copy would stop writes. No
+// observer is added yet, because it would join the ISR.
+func replacements(before, after *kafka.Snapshot, moves []Move) (assignments []layout.Assignment) {
+	for _, m := range moves {
+		isListed := func(broker int32, _ int) bool { return after.Listed(m.Topic, broker) }
+		full, observers := lo.Reject(m.To, isListed), lo.Filter(m.From, isListed)
+		demotes := slices.ContainsFunc(observers, func(broker int32) bool { return !before.Listed(m.Topic, broker) })
+		if demotes && !lo.Every(before.Partition(m.Topic, m.Partition).ISR, full) {
+			replicas := slices.Concat(full, observers)
+			assignments = append(assignments, layout.Assignment{Topic: m.Topic, Partition: m.Partition, Replicas: replicas})
+		}
+	}
+	return assignments
 }
 
 // checkRolesKnown refuses if a replica's role is unknown, because an observer could be counted as a full replica.
@@ -233,19 +255,19 @@ func isUnfinished(p health.Partition, broker int32, unthrottled bool) bool {
 func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error) {
 	c = newChange()
 	if len(r.Demote.Brokers)+len(r.Demote.Racks) > 0 {
-		// ZooKeeper mode has no lists per topic, so there the brokers become observers for the whole cluster.
-		if !s.Observers.ZooKeeper {
+		if hasOverrides(s) { // otherwise, the brokers become observers for the whole cluster
 			r.Demote.Topics = r.Topics.Named
 		}
-		r.Demote.IgnoreFile = true
+		r.Demote.IgnoreFile = !r.Distributes && len(s.MinimalBrokers()) == 0
 		if c, err = PlanDemotion(s, r.Demote); err != nil {
 			return c, err
 		}
 	}
 
 	unprotect := r.Count == kafka.Known(0)
-	if unprotect && s.Observers.ZooKeeper {
-		return c, advice.Refusef("--count 0 requires KRaft; pass --ignore-topic to status and protect instead")
+	if unprotect && !hasOverrides(s) {
+		return c, advice.Refusef("--count 0 works neither with ZooKeeper nor with the minimal profile; " +
+			"pass --ignore-topic to status, protect and watch instead")
 	}
 
 	for _, topic := range r.Topics.Named {
@@ -276,5 +298,5 @@ func (pr Protection) Verify(s *kafka.Snapshot) error {
 		return advice.Errorf("no observer keeps up with %s; %s shows why. If one is permanently lost, replace it with %s",
 			textutil.JoinFirst(unprotected), advice.Step{Kind: advice.Status}, advice.Step{Kind: advice.Drain})
 	}
-	return CheckFullPatch(s)
+	return CheckPatch(s)
 }

@@ -35,6 +35,8 @@ type Reassignment struct {
 	// Config is applied before the moves.
 	Config kafka.ConfigUpdates
 	Moves  []Move
+	// Preparation is the part of the moves that must be complete before Config is applied.
+	Preparation []Move
 	// Notes describe side effects and limits, one line each.
 	Notes []string
 	// Undo lists the steps that revert the role changes in Config.
@@ -181,6 +183,8 @@ func (r *Reassignment) setPolicy(s *kafka.Snapshot, name string) error {
 	topics := lo.Filter(r.Topics, func(topic string, _ int) bool { return s.Observers.Of(topic).Promotion != policy })
 	switch {
 	case len(topics) == 0:
+	case len(s.MinimalBrokers()) > 0:
+		return CheckFullPatch(s)
 	case s.Observers.ZooKeeper:
 		setDefault := advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: string(policy)}}
 		r.Notes = append(r.Notes, fmt.Sprintf("observerPromotionPolicy is not applied: with ZooKeeper, all topics share "+

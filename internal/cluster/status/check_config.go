@@ -128,11 +128,12 @@ func checkNoLease(f *facts) *Finding {
 
 func checkUncleanElection(f *facts) *Finding {
 	topics := f.topicsWhere(func(p health.Partition) bool { return p.Topic.UncleanElection && usesObservers(f, p.Topic) })
-	if f.minimal { // it has no truncation guard
-		return nil
+	finding := aboutTopics(topics, advice.UncleanPromotionRisk("%s"))
+	if finding == nil || f.minimal { // that profile has no truncation guard
+		return finding
 	}
-	return aboutTopics(topics,
-		"Unclean leader election disables the truncation guard of %s: observers follow a leader that lost records.")
+	return finding.explain("That setting also disables the truncation guard of %s: observers follow a leader that lost "+
+		"records.", textutil.JoinFirst(topics))
 }
 
 func checkTieredStorage(f *facts) *Finding {

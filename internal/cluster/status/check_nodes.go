@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/samber/lo"
@@ -284,24 +285,33 @@ func checkBrokerOutdated(f *facts) *Finding {
 	return finding.explain("%s not applied the latest observer configuration.", subject("Broker", ids, "has", "have"))
 }
 
-// checkFilesDiffer advises a demotion, because that cannot stop writes, whatever change has left the difference.
+func checkFileUnreadable(f *facts) *Finding {
+	o := &f.snapshot.Observers
+	if !o.UsesFile() || len(o.FileProblems) == 0 {
+		return nil
+	}
+
+	ids := slices.Sorted(maps.Keys(o.FileProblems))
+	finding := &Finding{Nodes: ids, Summary: textutil.Brokers(ids) + " cannot read observer.ids"}
+	finding.Details = o.DescribeFileProblems()
+	return finding.explain("A promotion would fail. Write a valid file there, and let Kafka's user read it.")
+}
+
+// checkFilesDiffer cannot know which list was intended. It advises a demotion, unless a partition needs the broker.
 func checkFilesDiffer(f *facts) *Finding {
 	o := &f.snapshot.Observers
 	if !o.FilesDiffer() {
 		return nil
 	}
 
-	finding := &Finding{Summary: "the observer.ids files differ"}
-	all := o.ListOf(kafka.ClusterDefault).Value.IDs
-	var disputed []int32
-	for _, brokers := range o.BrokersByFile() {
-		list := o.Files[brokers[0]]
-		finding.Nodes = sortedUnion(finding.Nodes, brokers)
-		finding.explain("The observer.ids file of %s lists: %s.", textutil.Brokers(brokers), list)
-		disputed = sortedUnion(disputed, lo.Without(all, list.IDs...))
-	}
+	finding := &Finding{Nodes: slices.Sorted(maps.Keys(o.Files)), Summary: "the observer.ids files differ"}
+	finding.Details = o.DescribeFiles()
+	disputed := o.Disputed()
 	if absent := lo.Without(disputed, lo.Keys(f.byID)...); len(absent) > 0 {
 		return finding.advise(advice.Promote, onBrokers(absent...), advice.Forecast{Effect: advice.Unlists})
+	}
+	if _, err := operate.PlanDemotion(f.snapshot, operate.Request{Brokers: disputed}); err != nil {
+		return finding.advise(advice.Promote, onBrokers(disputed...), advice.Forecast{Effect: advice.FinishesPromotion})
 	}
 	return finding.advise(advice.Demote, onBrokers(disputed...), advice.Forecast{Effect: advice.AlignsFiles})
 }

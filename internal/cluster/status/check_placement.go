@@ -141,9 +141,6 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 	selected.IgnoredTopics = append(selected.IgnoredTopics, f.topicsWhere(hasOwnList)...)
 
 	candidates := operate.ObserverCandidates(f.snapshot)
-	if f.minimal && len(candidates) > 0 {
-		return advice.Demote, onBrokers(candidates[len(candidates)-1]), advice.Forecast{Condition: advice.IfMeantToObserve}
-	}
 	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
 	// Prefer brokers that are already observers of other topics. They may have no replica of these topics yet, so advise
 	// the protect command, which adds replicas. The demote command would only change their role.
@@ -151,7 +148,10 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 		selected.Brokers = slices.Sorted(slices.Values(observing))
 		return advice.Protect, selected, protects
 	}
-	if targets, found := operate.StandbyRack(f.snapshot); found {
+	// A candidate that already has replicas is probably a promoted observer, if the list has been emptied.
+	mayBePromoted := len(candidates) > 0 && f.byID[candidates[len(candidates)-1]].Replicas > 0 &&
+		f.snapshot.Observers.HasList(kafka.ClusterDefault)
+	if targets, found := operate.StandbyRack(f.snapshot); found && !mayBePromoted {
 		targets.IgnoredTopics = selected.IgnoredTopics
 		return advice.Protect, targets, protects
 	}
@@ -221,10 +221,13 @@ func checkNoSpareReplica(f *facts) *Finding {
 	finding := aboutPartitions(f.partitionsWhere(health.Partition.HasNoSpareReplica),
 		"A restart makes writes to %s fail, because there is no spare full replica.")
 	switch {
-	case finding == nil || f.minimal:
-		return finding
+	case finding == nil:
+		return nil
 	case slices.ContainsFunc(f.topicsWhere(health.Partition.HasNoSpareReplica), f.canAddSpareTo):
 		return finding.advise(advice.Protect, f.topicsToProtect(), advice.Forecast{Effect: advice.AddsSpareReplicas})
+	case f.minimal:
+		return finding.explain("Add a broker and run %s, or promote an observer during maintenance.",
+			advice.Step{Kind: advice.Protect})
 	}
 	return finding.explain("Add a broker and run %s, or use %s during maintenance.",
 		advice.Step{Kind: advice.Protect}, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor(nil)})

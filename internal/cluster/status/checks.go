@@ -65,6 +65,7 @@ var checks = [][]check{
 		{controllerUnresponsive, Degraded, checkControllerUnresponsive, allRestarts},
 		{quorumLost, Failing, checkQuorumLost, allRestarts},
 		{"broker-outdated", Degraded, checkBrokerOutdated, noRestart},
+		{"file-unreadable", Degraded, checkFileUnreadable, allRestarts},
 		{"files-differ", Degraded, checkFilesDiffer, allRestarts},
 		{"broker-state-unknown", Unknown, checkBrokerStateUnknown, otherRestarts},
 		{clockBehind, Note, checkClockBehind, brokerRestarts},

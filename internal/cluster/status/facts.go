@@ -75,8 +75,8 @@ type divergence struct {
 	rescue advice.Procedure
 }
 
-func newFacts(s *kafka.Snapshot, o Options) *facts {
-	f := &facts{snapshot: s, options: o, byID: map[int32]*Broker{}, patchErr: operate.CheckPatch(s)}
+func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
+	f := &facts{snapshot: s, options: o, byID: map[int32]*Broker{}, patchErr: patchErr}
 	f.minimal = len(s.MinimalBrokers()) > 0
 	f.Summary = Summary{
 		Cluster:   s.ClusterID,
@@ -150,6 +150,9 @@ func (f *facts) countAvailability(p health.Partition) {
 		f.Refused.MaxLag++
 	case !p.WritesFail() && !p.WritesUnknown():
 		f.Writable++
+		if p.IsOneFailureFromStopping() {
+			f.AtMinISR++
+		}
 	case p.Hangs():
 		problem = "an in-sync replica does not fetch"
 		f.Hanging++

@@ -20,16 +20,13 @@ func checkMinimalProfile(f *facts) *Finding {
 func withMinimalProfile(f *facts, steps []advice.Step) []advice.Step {
 	works := []advice.Kind{
 		advice.Status, advice.StatusDetails, advice.Lag, advice.Promote, advice.Demote, advice.HelpControllers,
+		advice.Protect, advice.Drain, advice.Reassign, advice.CancelReassignment,
 	}
 	return lo.FilterMap(steps, func(step advice.Step, _ int) (advice.Step, bool) {
-		byHand := advice.Step{Kind: advice.HelpMinimal, Forecast: step.Forecast}
-		switch step.Kind {
-		case advice.Elect, advice.Failover:
+		if step.Kind == advice.Elect || step.Kind == advice.Failover {
+			byHand := advice.Step{Kind: advice.HelpMinimal, Forecast: step.Forecast}
 			byHand.Forecast.Effect = advice.ElectsByHand
 			return byHand, f.Leaderless > 0
-		case advice.Protect, advice.ChooseObserver:
-			byHand.Forecast.Effect = advice.AssignsByHand
-			return byHand, true
 		}
 		isManual := step.Args(advice.Connection{}) == nil
 		return step, isManual || slices.Contains(works, step.Kind)

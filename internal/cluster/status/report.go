@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/triage"
 )
 
@@ -31,7 +32,7 @@ type Report struct {
 
 // NewReport evaluates a snapshot from [kafka.Client.InspectHealth].
 func NewReport(s *kafka.Snapshot, o Options) *Report {
-	f := newFacts(s, o)
+	f := newFacts(s, o, operate.CheckPatch(s))
 	r := &Report{Summary: f.Summary, Findings: runChecks(f), Advice: []advice.Procedure{}, DoNot: []string{}}
 	r.Verdict, r.Headline = verdict(f, r.Findings)
 	r.Findings = withoutDistractions(f, r.Findings)
@@ -61,6 +62,9 @@ func (r *Report) Availability() string {
 	text := fraction(r.Writable, r.Partitions) + plural(r.Partitions, " accepts writes", " accept writes")
 	if uncertain := r.Uncertain(); uncertain > 0 {
 		text += "; " + number(uncertain) + " may not"
+	}
+	if r.AtMinISR > 0 {
+		text += "; " + number(r.AtMinISR) + " would stop if one more broker failed"
 	}
 	if r.SurvivesRackLoss {
 		text += ", also after the loss of any one rack"

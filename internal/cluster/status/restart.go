@@ -48,7 +48,13 @@ var restartChecks = []struct {
 //
 // The snapshot must come from [kafka.Client.InspectForRestart]. An unknown node is an [errkind.Invalid] error.
 func CanRestart(s *kafka.Snapshot, ids []int32, o Options) (*RestartCheck, error) {
-	f := newFacts(s, o)
+	// While the patch is being installed, no broker lists an observer. Stock brokers then apply the same rules.
+	var patchErr error
+	if _, stock := s.PatchedBrokers(); len(stock) == 0 || !s.Observers.Union().Equal(kafka.ObserverList{}) {
+		patchErr = operate.CheckPatch(s)
+	}
+
+	f := newFacts(s, o, patchErr)
 	ids = sortedUnion(ids, nil)
 	for _, id := range ids {
 		mayBeVoter := f.Quorum.State == QuorumLost || f.Quorum.State == QuorumUnknown || f.Quorum.hasVoter(id)
@@ -184,14 +190,14 @@ func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
 	const keepInISR = "Keep the observers in the ISR with %s, and set the policy back afterwards."
 	for _, topic := range noSpareTopics {
 		switch {
+		case len(ids) == 1 && f.canAddSpareTo(topic):
+			addRemedy(finding, "%s adds one.", advice.Step{Kind: advice.Protect, Targets: f.topicsToProtect()})
 		case f.minimal:
 			observers, _ := f.replicasWhere(func(p health.Partition, id int32) bool {
 				return p.HasNoSpareReplica() && p.IsObserver(id)
 			})
 			addRemedy(finding, "Run %s first, and demote afterwards.",
 				advice.Step{Kind: advice.Promote, Targets: onBrokers(observers...)})
-		case len(ids) == 1 && f.canAddSpareTo(topic):
-			addRemedy(finding, "%s adds one.", advice.Step{Kind: advice.Protect, Targets: f.topicsToProtect()})
 		case f.snapshot.Observers.Sets(topic, kafka.SettingPromotion):
 			addRemedy(finding, keepInISR, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor([]string{topic})})
 		default:

@@ -23,22 +23,23 @@ const recheckDelay = 5 * time.Second
 var errObsolete = errors.New("the cluster has changed since the scan")
 
 // act performs the next promotion or demotion. If the watcher is read-only or the action is blocked, act only writes a
-// log entry. It reports whether the [Journal] could be reconciled with the cluster.
-func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) {
+// log entry. It reports whether the [Journal] could be reconciled with the cluster, and whether a broker was promoted.
+func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled, promoted bool) {
 	const subject = "action"
-	if err := operate.CheckPatch(s); err != nil {
+	w.collectDistribution()
+	err := operate.CheckPatchToPromote(s)
+	if err == nil {
+		err = w.reconcile(s)
+	}
+	if err != nil {
 		w.logChange(subject, slog.LevelWarn, "blocked", "reason", err.Error())
-		return false
+		return false, false
 	}
 
-	w.joins = w.joins.update(s, time.Now())
-	var a *action
-	err := w.reconcile(s)
-	reconciled = err == nil
-	if reconciled {
-		a, err = decide(w.policy(s))
-	}
-	if reconciled && a == nil && w.acts() {
+	w.distribution.noteNodes(s)
+	w.joins = w.joins.update(w.journal.state.assumeDistributed(s), time.Now())
+	a, err := decide(w.policy(s))
+	if a == nil && w.acts() {
 		err = cmp.Or(w.redistribute(ctx, s), err)
 	}
 
@@ -58,15 +59,16 @@ func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled bool) 
 		if err != nil {
 			w.logChange(subject, slog.LevelError, "blocked", "reason", fmt.Sprintf("%s: %s", a.Verb, err))
 		}
+		promoted = err == nil && a.Verb == promote
 	}
-	return reconciled
+	return true, promoted
 }
 
 func (w *Watcher) acts() bool { return w.options.Promote && w.journal.writable() }
 
 func (w *Watcher) policy(s *kafka.Snapshot) policy {
 	return policy{
-		s:             w.journal.state.ignoringStaleFiles(s),
+		s:             w.journal.state.assumeDistributed(s),
 		state:         w.journal.state,
 		cooldownStart: time.Now().Add(-w.options.Cooldown),
 		joins:         w.joins,
@@ -76,7 +78,7 @@ func (w *Watcher) policy(s *kafka.Snapshot) policy {
 // reconcile updates the journal with the outcome of an interrupted action, and with any changes that operators have
 // made to the observer lists.
 func (w *Watcher) reconcile(s *kafka.Snapshot) error {
-	next, events, err := w.journal.state.reconcile(s, time.Now())
+	next, events, err := w.journal.state.reconcile(s, &w.distribution, time.Now())
 	if err != nil || reflect.DeepEqual(next, w.journal.state) {
 		return err
 	}
@@ -107,29 +109,45 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 		}
 	}
 
-	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
+	limited, cancel := context.WithTimeout(ctx, w.options.Timeout)
 	defer cancel()
-
-	plan := &operate.Plan{Needs: kafka.OnCluster(kafka.OpAlterConfigs)}
-	if a.Updates.IsOnlyFile() {
-		plan.Needs = nil
+	if !a.Updates.IsOnlyFile() {
+		plan := &operate.Plan{Needs: kafka.OnCluster(kafka.OpAlterConfigs)}
+		plan.Add(string(a.Verb), func(ctx context.Context) error { return w.submit(ctx, s, a) })
+		return runUnattended(limited, w.client, s, plan)
 	}
-	plan.Add(string(a.Verb), func(ctx context.Context) error { return w.submit(ctx, s, a) })
-	return runUnattended(ctx, w.client, s, plan)
-}
 
-// submit checks against a second snapshot that the action is still needed and loses no records. It then writes the
-// action to the journal, and sends it to the cluster.
-func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error {
-	store, err := w.store(s, a.Updates)
-	if err != nil {
+	if w.options.Distribute == nil {
+		return errNoDistributor
+	}
+	if err := safety.Recheck(limited, w.client, safety.Plan{Config: a.Updates}, nil, w.stillDecides(a)); err != nil {
 		return err
 	}
-	plan := safety.Plan{Config: a.Updates, Store: store}
-	err = safety.ApplyIf(ctx, w.client, plan, nil, func(second *kafka.Snapshot) error {
+	if err := w.commit(w.journal.state.store(a, time.Now()), event{name: string(a.Verb), action: a}); err != nil {
+		return err
+	}
+	w.startDistribution(ctx)
+	return nil
+}
+
+// stillDecides returns the check that a second snapshot leads to the same action.
+func (w *Watcher) stillDecides(a action) safety.Precondition {
+	return func(second *kafka.Snapshot) error {
+		_, adopted := w.journal.state.File.reconcile(&second.Observers)
 		again, _ := decide(w.policy(second))
-		if again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
+		if adopted || again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
 			return errObsolete
+		}
+		return nil
+	}
+}
+
+// submit checks against a second snapshot that a change of the cluster's settings is still needed and loses no records.
+// It then writes the action to the journal, and sends it to the cluster.
+func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error {
+	err := safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates}, nil, func(second *kafka.Snapshot) error {
+		if err := w.stillDecides(a)(second); err != nil {
+			return err
 		}
 		if err := w.checkSettings(ctx, s); err != nil {
 			return err
@@ -143,14 +161,15 @@ func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error
 		a.Reason = err.Error()
 		return errors.Join(err, w.commit(next, event{name: eventFailed, action: a}))
 	}
-
 	if err != nil {
 		return err // if the request was sent, its outcome is unknown until a later scan reconciles it
 	}
-	if _, err := safety.AwaitConfig(ctx, w.client, a.Updates); err != nil {
+
+	after, err := w.inspect(ctx)
+	if err != nil {
 		return err
 	}
-	return w.commit(next.complete(time.Now()))
+	return w.reconcile(after)
 }
 
 // checkSettings returns errObsolete if the observer settings have changed since s. Kafka has no compare-and-set, and
@@ -160,7 +179,7 @@ func (w *Watcher) checkSettings(ctx context.Context, s *kafka.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if configUnsettled(latest) != nil || !kafka.SameSettings(latest.Observers.Configs, s.Observers.Configs) {
+	if latest.Observers.Unknown || !kafka.SameSettings(latest.Observers.Configs, s.Observers.Configs) {
 		return errObsolete
 	}
 	return nil

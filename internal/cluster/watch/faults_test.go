@@ -125,22 +125,6 @@ var faults = map[string]func(f *fixture){
 		f.failPromotion(context.DeadlineExceeded)
 		f.scan(time.Minute, "5")
 	},
-	"removing an override would promote a stalled observer": func(f *fixture) {
-		const override = "observer.topic.manual.broker.ids"
-		f.SetDefault("observer.topic.orders.promotion", "under-min-isr")
-		f.CreateTopic("manual", 1, []int32{1, 2, 3, 4, 5})
-		f.Kill(1, 2)
-		f.scan(0, "4,5")
-		f.Start(1, 2)
-		f.Pause(5)
-		f.Write("manual", 5)
-		f.SetDefault(idsKey, "4")
-		f.scan(time.Hour, "4")
-		require.Equal(f, "5", f.Defaults()[override])
-		f.Resume(5)
-		f.scan(0, "4")
-		require.NotContains(f, f.Defaults(), override)
-	},
 	"a full disk has torn the last audit record": func(f *fixture) {
 		require.NoError(f, os.WriteFile(f.auditLog(), []byte(`{"time":"20`), 0o600))
 		f.failOver()

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,101 +14,210 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/textutil"
 )
 
-// Unlike the cluster's configuration, the observer.ids files do not catch up by themselves. A node keeps a stale list
-// if it was down during a change, or if the distribution has missed it. The watcher keeps acting on its own list then,
-// and writes that list again when it has nothing else to do.
+// Unlike the cluster's configuration, the observer.ids files do not converge by themselves. A node keeps a stale list
+// if it was down during a change, or if the distribution has missed it, and a controller does not even report its list.
+// The watcher therefore stores the list that it wants, decides as if every node had it, and distributes it whenever a
+// node may lack it. It changes that list only for its own actions, and for an operator's; see [wantedFile.reconcile].
 
-// redistributePause is the time between two attempts to write the same list.
-const redistributePause = 30 * time.Second
+const (
+	// operatorTime is how long the brokers may disagree while an operator's change spreads.
+	operatorTime = 20 * time.Second
+	// retryFailedAfter is the pause after a failed distribution, while nothing shows that a running node lacks the list.
+	retryFailedAfter = time.Minute
+)
 
 var errNoDistributor = errors.New("the list comes from the observer.ids files; start watch with --distribute")
 
-// store returns where the updates go, or an error if this watcher cannot write there.
-func (w *Watcher) store(s *kafka.Snapshot, updates kafka.ConfigUpdates) (safety.Store, error) {
-	if _, changesFile := updates.File(); changesFile && w.options.Distribute == nil {
-		return nil, errNoDistributor
-	}
-	return operate.Files{Cluster: w.client, Snapshot: s, Distribute: w.options.Distribute}, nil
+// wantedFile is the list that the observer.ids file of every node should have.
+type wantedFile struct {
+	IDs []int32 `json:"ids"`
+	// ConfirmedBy lists the brokers that were running whenever all running brokers reported this list.
+	ConfirmedBy []int32 `json:"confirmedBy"`
 }
 
-// ownFile returns the latest promotion that has taken effect through the files. It returns nil if there is none, or
-// if a broker has a list that is not the watcher's, so that an operator must have written it.
-func (st state) ownFile(s *kafka.Snapshot) (latest *action) {
-	var known []kafka.ObserverList
-	for i, a := range append(slices.Clip(st.Promotions), lo.FromPtr(st.Pending)) {
-		list, found := a.Updates.File()
-		if !found {
-			continue
-		}
-		previous, _ := a.Previous.File()
-		known = append(known, previous, list)
-		if i < len(st.Promotions) || a.Verb == promote && !isOutOfISR(s, a.Broker, list) {
-			latest = &a
-		}
-	}
-
-	isKnown := func(list kafka.ObserverList) bool { return slices.ContainsFunc(known, list.Equal) }
-	if !s.Observers.UsesFile() || !lo.EveryBy(lo.Values(s.Observers.Files), isKnown) {
-		return nil
-	}
-	return latest
+func (f *wantedFile) updates() kafka.ConfigUpdates {
+	return kafka.FileUpdates(kafka.NewObserverList(f.IDs, nil))
 }
 
-// isOutOfISR reports whether a partition with a leader lacks the broker, although the files' new list would admit it.
-func isOutOfISR(s *kafka.Snapshot, broker int32, list kafka.ObserverList) bool {
-	after := s.Observers.With(kafka.FileUpdates(list))
-	for p := range health.Partitions(s) {
-		if p.HasLeader() && slices.Contains(p.Replicas, broker) && !p.InISR(broker) && !p.Under(after).IsObserver(broker) {
-			return true
-		}
+// reconcile returns the list that is wanted after a scan. It is nil if the files are not in use, or if the brokers have
+// never agreed on a list. The receiver may be nil.
+//
+// An operator has changed the list if all running brokers agree on another one, and one of them had ours before.
+// Without the second condition, they may just be slow, or may have been down during the change. A broker that cannot
+// read its file has no say.
+func (f *wantedFile) reconcile(o *kafka.Observers) (next *wantedFile, adopted bool) {
+	if !o.UsesFile() {
+		return nil, false
 	}
-	return false
+
+	readable := slices.Sorted(maps.Keys(lo.OmitByKeys(o.Files, lo.Keys(o.FileProblems))))
+	if len(lo.UniqBy(readable, func(id int32) string { return o.Files[id].String() })) != 1 {
+		return f, false
+	}
+
+	switch reported := (&wantedFile{IDs: o.Files[readable[0]].IDs, ConfirmedBy: readable}); {
+	case f == nil:
+		return reported, false
+	case slices.Equal(f.IDs, reported.IDs):
+		return &wantedFile{IDs: f.IDs, ConfirmedBy: lo.Union(f.ConfirmedBy, reported.ConfirmedBy)}, false
+	case lo.Some(f.ConfirmedBy, reported.ConfirmedBy):
+		return reported, true
+	}
+	return f, false
 }
 
-// ignoringStaleFiles returns the snapshot as if all files had the watcher's list, if they differ.
-func (st state) ignoringStaleFiles(s *kafka.Snapshot) *kafka.Snapshot {
-	own := st.ownFile(s)
-	if own == nil || !s.Observers.FilesDiffer() {
+// assumeDistributed returns the snapshot as if all files had the wanted list.
+func (st state) assumeDistributed(s *kafka.Snapshot) *kafka.Snapshot {
+	if st.File == nil {
 		return s
 	}
-	list, _ := own.Updates.File()
-	current := *s
-	current.Observers = s.Observers.With(kafka.FileUpdates(list))
-	return &current
+	assumed := *s
+	assumed.Observers = s.Observers.With(st.File.updates())
+	return &assumed
 }
 
-// redistribute writes the watcher's list again if a broker's file is stale. It also does if the promoted broker stays
-// out of an ISR, which is the only sign of a controller's stale file. It waits for recheckDelay first, because an
-// operator may be in the middle of a change.
-func (w *Watcher) redistribute(ctx context.Context, s *kafka.Snapshot) error {
-	if s.Observers.UsesFile() && w.options.Distribute == nil {
-		return errNoDistributor // say so before an outage
-	}
+// distribution tracks the runs of [Options.Distribute]. They take place in the background, because a run lasts as long
+// as the slowest host, which must delay neither the scans nor the next promotion.
+type distribution struct {
+	// running receives the outcome of the present run, and cancel stops that run. Both are nil between runs.
+	running chan runOutcome
+	cancel  context.CancelFunc
+	// last is the outcome of the last run. It is zero if that run was canceled.
+	last runOutcome
 
-	a := lo.FromPtr(w.journal.state.ownFile(s))
-	list, isOwn := a.Updates.File()
-	isStale := isOwn && (s.Observers.FilesDiffer() || s.Broker(a.Broker).Alive && isOutOfISR(s, a.Broker, list))
-	if !isStale || w.journal.state.Pending != nil {
-		w.redistributeAt = time.Time{}
-		return nil
+	// due is the reason for another run as soon as possible, or empty.
+	due string
+	// nodes lists the brokers and controllers that were running at the last scan.
+	nodes []int32
+	// staleSince is when a scan first saw that a running node lacks the list, or zero.
+	staleSince time.Time
+}
+
+type runOutcome struct {
+	updates kafka.ConfigUpdates
+	output  string
+	err     error
+	ended   time.Time
+}
+
+// succeeded reports whether the last run has written the list on all nodes.
+func (d *distribution) succeeded(f *wantedFile) bool {
+	return d.last.updates != nil && d.last.err == nil && *d.last.updates[kafka.FileKey] == *f.updates()[kafka.FileKey]
+}
+
+// startDistribution begins to distribute the wanted list. It first stops a run with an earlier list.
+func (w *Watcher) startDistribution(ctx context.Context) {
+	d := &w.distribution
+	if d.running != nil {
+		d.cancel()
+		<-d.running
 	}
-	w.redistributeAt = cmp.Or(w.redistributeAt, time.Now().Add(recheckDelay))
-	if time.Now().Before(w.redistributeAt) {
-		return nil
-	}
-	defer func() { w.redistributeAt = time.Now().Add(redistributePause) }()
 
 	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
-	defer cancel()
-	a.Updates, a.Reason = kafka.FileUpdates(list), "a node may have an earlier observer.ids file"
-	store, err := w.store(s, a.Updates)
-	if err != nil {
+	updates, running := w.journal.state.File.updates(), make(chan runOutcome, 1)
+	*d = distribution{running: running, cancel: cancel, nodes: d.nodes}
+	w.background.Go(func() {
+		defer cancel()
+		output, err := w.options.Distribute(ctx, *updates[kafka.FileKey])
+		running <- runOutcome{updates: updates, output: output, err: err, ended: time.Now()}
+	})
+}
+
+// collectDistribution logs the outcome of a run that has ended since the last scan.
+func (w *Watcher) collectDistribution() {
+	d := &w.distribution
+	select {
+	case d.last = <-d.running:
+		d.running, d.cancel = nil, nil
+	default:
+		return
+	}
+
+	w.Metrics.recordAction(distribute, d.last.err)
+	e := event{name: eventDistributed, action: action{Verb: distribute, Updates: d.last.updates}, output: d.last.output}
+	if d.last.err != nil {
+		e.name, e.Reason = eventFailed, d.last.err.Error()
+	}
+	if err := w.commit(w.journal.state, e); err != nil {
+		w.log.Log(context.Background(), slog.LevelError, e.name, e.attrs()...)
+	}
+}
+
+// noteNodes makes a distribution due at the first scan, and whenever a broker or a controller has returned.
+func (d *distribution) noteNodes(s *kafka.Snapshot) {
+	nodes := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive })
+	if s.Quorum != nil {
+		nodes = lo.Union(nodes, s.Quorum.Alive())
+	}
+
+	switch returned := lo.Without(nodes, d.nodes...); {
+	case d.nodes == nil:
+		d.due = "watch has started"
+	case len(returned) > 0:
+		d.due = "nodes have returned: " + textutil.JoinIDs(returned)
+	}
+	d.nodes = nodes
+}
+
+// redistribute distributes the wanted list again if a node may lack it.
+func (w *Watcher) redistribute(ctx context.Context, s *kafka.Snapshot) error {
+	d, st := &w.distribution, w.journal.state
+	switch {
+	case s.Observers.UsesFile() && w.options.Distribute == nil:
+		return errNoDistributor // say so before an outage
+	case st.File == nil:
+		return nil
+	}
+
+	stale := st.signOfStaleFile(s)
+	d.staleSince = cmp.Or(d.staleSince, time.Now())
+	if stale == "" {
+		d.staleSince = time.Time{}
+	}
+
+	mayBeOperator := len(st.Unconfirmed) == 0 && time.Since(d.staleSince) < operatorTime
+
+	var reason string
+	switch pause := time.Since(d.last.ended); {
+	case d.running != nil:
+		return nil
+	case d.due != "":
+		reason = d.due
+	case stale != "" && !mayBeOperator && pause >= operate.ApplyTime:
+		reason = stale
+	case stale == "" && d.last.err != nil && pause >= retryFailedAfter:
+		reason = "the last attempt has failed"
+	default:
+		return nil
+	}
+
+	a := action{Verb: distribute, Reason: reason, Updates: st.File.updates()}
+	if err := w.commit(st, event{name: eventRedistribute, action: a}); err != nil {
 		return err
 	}
-	return safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates, Store: store}, nil, func(*kafka.Snapshot) error {
-		return w.commit(w.journal.state, event{name: eventRedistribute, action: a})
-	})
+	w.startDistribution(ctx)
+	return nil
+}
+
+// signOfStaleFile describes why a running node seems to lack the wanted list, or returns "". The only sign of a
+// controller's stale file is that a promoted broker stays out of an ISR.
+func (st state) signOfStaleFile(s *kafka.Snapshot) string {
+	if !s.Observers.Reflects(st.File.updates()) {
+		return "a broker has another list, or cannot read its file"
+	}
+	for p := range health.Partitions(s) {
+		if slices.ContainsFunc(st.Promotions, func(a action) bool { return isKeptOut(p, a.Broker) }) {
+			return "a promoted broker stays out of the ISR of " + p.Name()
+		}
+	}
+	return ""
+}
+
+// isKeptOut reports whether the broker has a replica that should join the ISR now.
+func isKeptOut(p health.Partition, broker int32) bool {
+	isAdmitted := !p.IsObserver(broker) || p.AutoPromotes() && p.State() == health.BelowMinISR
+	return slices.Contains(p.Replicas, broker) && isAdmitted && p.Replica(broker).Condition == health.CaughtUp
 }

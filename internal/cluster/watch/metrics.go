@@ -84,15 +84,15 @@ func newMetrics(o Options) *Metrics {
 	m := &Metrics{
 		options: o,
 		scans:   counter("scans_total", "Scans of the cluster.", "result"),
-		actions: counter("actions_total", "Attempts to promote, demote or protect.", "action", "result"),
+		actions: counter("actions_total", "Attempts to promote, demote, protect or distribute.", "action", "result"),
 	}
 
 	// Create the counters at zero, because Prometheus's increase() misses the first increment of a new series.
 	for _, result := range []string{"success", "failure"} {
 		m.scans.WithLabelValues(result)
-		m.actions.WithLabelValues(string(promote), result)
-		m.actions.WithLabelValues(string(demote), result)
-		m.actions.WithLabelValues(string(protect), result)
+		for _, v := range []verb{promote, demote, protect, distribute} {
+			m.actions.WithLabelValues(string(v), result)
+		}
 	}
 
 	registry := prometheus.NewRegistry()

@@ -29,19 +29,16 @@ func decide(p policy) (*action, error) {
 		err = cmp.Or(err, demotionErr)
 	}
 
-	if a == nil {
-		return nil, err
-	}
-
 	switch {
-	case p.s.NoController:
-		return nil, errors.New("no controller responds")
+	case a == nil:
+		return nil, err
 	case p.Pending != nil:
 		return nil, errors.New("the outcome of the last action is not known yet")
-	}
-
-	if err := configUnsettled(p.s); err != nil {
-		return nil, err
+	case a.Verb == promote && a.Updates.IsOnlyFile():
+		// The files need no controller. Brokers can take half a minute to notice that a silent one has been replaced.
+		return a, nil
+	case p.s.NoController:
+		return nil, errors.New("no controller responds")
 	}
 	return a, nil
 }
@@ -55,14 +52,14 @@ func configUnsettled(s *kafka.Snapshot) error {
 	if ids := s.BrokersWhere(func(b kafka.Broker) bool { return b.OutdatedSettings }); len(ids) > 0 {
 		return fmt.Errorf("the observer configuration differs on %s", textutil.Brokers(ids))
 	}
-	return operate.CheckPatch(s)
+	return nil
 }
 
 // policy contains the inputs of [decide].
 type policy struct {
 	s *kafka.Snapshot
 	state
-	// Brokers that were promoted or demoted after cooldownStart are skipped.
+	// A broker that was promoted after cooldownStart is not demoted yet.
 	cooldownStart time.Time
 	joins         joins
 }
@@ -102,7 +99,8 @@ func inIncident(s *kafka.Snapshot, broker int32) bool {
 	return false
 }
 
-// nextPromotion returns the promotion to make now, if any. It prefers the observer that the most partitions need.
+// nextPromotion returns the promotion to make now, if any. It prefers the observer that restores the most partitions.
+// The partitions that no observer can restore are no obstacle.
 func (pol policy) nextPromotion() (*action, error) {
 	var blocked error
 	topics := map[int32][]string{} // maps each observer to the topic of every partition that needs it
@@ -110,15 +108,18 @@ func (pol policy) nextPromotion() (*action, error) {
 		if !pol.needsPromotion(p) {
 			continue
 		}
-		if blocked == nil {
-			blocked = advice.Errorf("%s is below min.insync.replicas, and has no observer "+
-				"outside its ISR; %s shows the next steps", p.Name(), advice.Step{Kind: advice.Status})
-		}
 
-		for _, b := range p.Replicas {
-			if p.IsObserver(b) && !p.InISR(b) {
-				topics[b] = append(topics[b], p.Topic.Name)
+		ready := lo.Filter(p.Replicas, func(b int32, _ int) bool {
+			return p.IsObserver(b) && p.Replica(b).Condition == health.CaughtUp
+		})
+		if len(p.ISR)+pol.joins.expected(p)+len(ready) < p.MinISR() {
+			if blocked == nil {
+				blocked = whyNotRestorable(p)
 			}
+			continue
+		}
+		for _, b := range ready {
+			topics[b] = append(topics[b], p.Topic.Name)
 		}
 	}
 
@@ -136,102 +137,89 @@ func (pol policy) nextPromotion() (*action, error) {
 	return nil, cmp.Or(reasons, blocked)
 }
 
-// planPromotion removes the broker from the observer lists that apply to the topics. If the default list also applies
-// to a topic for which the promotion is not allowed, the topics get their own lists instead.
+func whyNotRestorable(p health.Partition) error {
+	for _, b := range p.Replicas {
+		if r := p.Replica(b); p.IsObserver(b) && !r.Condition.Healthy() {
+			return fmt.Errorf("cannot promote broker %d: its replica of %s is not caught up: %s", b, p.Name(),
+				cmp.Or(r.Cause, string(r.Condition)))
+		}
+	}
+	return advice.Errorf("%s is below min.insync.replicas, and has too few observers outside its ISR; "+
+		"%s shows the next steps", p.Name(), advice.Step{Kind: advice.Status})
+}
+
+// planPromotion lets the broker join the ISRs of the topics. It normally removes the broker from their observer lists.
+// If that would harm any other partition, it turns on the full profile's automatic promotion instead, as status would
+// advise. The broker then joins only the ISRs that need it, and remains an observer.
 func (pol policy) planPromotion(broker int32, topics []string) (*action, error) {
-	s := pol.s
-	if err := pol.checkBroker(broker); err != nil {
+	if slices.Contains(pol.Overridden, broker) {
+		return nil, errOverridden
+	}
+
+	a, err := unlist(pol.s, broker, topics)
+	if err != nil && len(pol.s.MinimalBrokers()) == 0 {
+		return promoteAutomatically(pol.s, broker, topics), nil
+	}
+	return a, err
+}
+
+var errOverridden = errors.New("an operator has overridden its promotion during this incident")
+
+// unlist returns the action that removes the broker from the default list, if any of the topics follows it. Otherwise,
+// it removes the broker from the topics' own lists. An action is atomic, and these may not be in the same place.
+func unlist(s *kafka.Snapshot, broker int32, topics []string) (*action, error) {
+	request := operate.Request{Brokers: []int32{broker}, Topics: topics}
+	if slices.ContainsFunc(topics, func(topic string) bool { return !s.Observers.Own(topic).List.Stored }) {
+		request.Topics, request.DefaultOnly = nil, true
+	}
+	c, err := operate.PlanPromotion(s, request)
+	if err != nil {
 		return nil, err
 	}
 
-	var objection, defaultObjection error
-	var inheriting, overriding []string
-	for i := range s.Topics {
-		t := &s.Topics[i]
-		err := checkTopic(s, t, broker)
-		inherits := !s.Observers.Own(t.Name).List.Stored
-		if inherits {
-			defaultObjection = cmp.Or(defaultObjection, err)
-		}
-
-		_, needed := slices.BinarySearch(topics, t.Name)
-		switch {
-		case !needed:
-		case err != nil:
-			objection = cmp.Or(objection, err)
-		case inherits:
-			inheriting = append(inheriting, t.Name)
-		default:
-			overriding = append(overriding, t.Name)
-		}
-	}
-
-	var requests []operate.Request
-	if len(inheriting) > 0 && defaultObjection == nil {
-		requests = append(requests, operate.Request{DefaultOnly: true})
-		inheriting = nil
-	}
-	hasOverrides := !s.Observers.ZooKeeper && len(s.MinimalBrokers()) == 0
-	if named := slices.Concat(overriding, inheriting); len(named) > 0 && hasOverrides {
-		requests = append(requests, operate.Request{Topics: named})
-	}
-
-	if len(requests) == 0 {
-		return nil, cmp.Or(objection, defaultObjection)
-	}
-	return newPromotion(s, broker, requests)
-}
-
-// checkTopic returns an error if the broker must not be promoted for the topic.
-func checkTopic(s *kafka.Snapshot, t *kafka.Topic, broker int32) error {
-	for _, p := range health.PartitionsOf(s, t) {
-		if !slices.Contains(p.Replicas, broker) || !p.IsObserver(broker) {
+	a := newPromotion(broker)
+	a.UncleanTopics = c.UncleanTopics
+	for _, e := range c.Edits {
+		if e.Topic == kafka.ClusterDefault && s.Observers.UsesFile() {
+			a.Previous, a.Updates = kafka.FileUpdates(e.Before), kafka.FileUpdates(e.After)
 			continue
 		}
-		if s.Observers.Of(t.Name).Promotion != kafka.Manual {
-			return fmt.Errorf("topic %s uses automatic promotion by the brokers", t.Name)
-		}
-		if r := p.Replica(broker); !r.Condition.Healthy() {
-			return fmt.Errorf("its replica of %s is not caught up: %s", p.Name(), cmp.Or(r.Cause, string(r.Condition)))
-		}
-
-		if p.State() == health.Writable && p.ExceedsMaxLagAfter(health.Event{Promoted: []int32{broker}}) {
-			return fmt.Errorf("no other observer of %s would satisfy observer.max.lag.ms", p.Name())
-		}
+		maps.Copy(a.Previous, s.Observers.StoredList(e.Topic))
+		maps.Copy(a.Updates, c.After.StoredList(e.Topic))
 	}
-	return nil
-}
 
-// newPromotion combines requests for disjoint lists into one action.
-func newPromotion(s *kafka.Snapshot, broker int32, requests []operate.Request) (*action, error) {
-	a := &action{Verb: promote, Broker: broker, Updates: kafka.ConfigUpdates{}, Previous: kafka.ConfigUpdates{}}
-	for _, r := range requests {
-		r.Brokers = []int32{broker}
-		c, err := operate.PlanPromotion(s, r)
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range c.Edits {
-			if e.Topic == kafka.ClusterDefault && s.Observers.UsesFile() {
-				maps.Copy(a.Previous, kafka.FileUpdates(e.Before))
-				maps.Copy(a.Updates, kafka.FileUpdates(e.After))
-				continue
-			}
-			maps.Copy(a.Previous, s.Observers.StoredList(e.Topic))
-			maps.Copy(a.Updates, c.After.StoredList(e.Topic))
+	for p := range health.Partitions(s) {
+		switch {
+		case !slices.Contains(p.Replicas, broker) || !p.IsObserver(broker) || p.Under(c.After).IsObserver(broker):
+		case p.Settings().Promotion != kafka.Manual:
+			return nil, fmt.Errorf("topic %s uses automatic promotion by the brokers", p.Topic.Name)
+		case p.State() == health.Writable && p.ExceedsMaxLagAfter(health.Event{Promoted: []int32{broker}}):
+			return nil, fmt.Errorf("no other observer of %s would satisfy observer.max.lag.ms", p.Name())
 		}
 	}
 	return a, safety.Refuse(safety.Losses(s, safety.Plan{Config: a.Updates}))
 }
 
-func (pol policy) checkBroker(b int32) error {
-	if slices.Contains(pol.Overridden, b) {
-		return errors.New("an operator has overridden its promotion during this incident")
+// promoteAutomatically returns the action that gives the topics the promotion policy under-min-isr. It changes the
+// cluster default, and the topics that override it.
+func promoteAutomatically(s *kafka.Snapshot, broker int32, topics []string) *action {
+	a := newPromotion(broker)
+	for _, topic := range topics {
+		if !s.Observers.Sets(topic, kafka.SettingPromotion) {
+			topic = kafka.ClusterDefault
+		}
+
+		key := kafka.SettingPromotion.Key(topic)
+		a.Updates[key], a.Previous[key] = new(string(kafka.UnderMinISR)), nil
+		if s.Observers.Sets(topic, kafka.SettingPromotion) {
+			a.Previous[key] = new(s.Observers.Configs[key])
+		}
 	}
-	if last := pol.LastAction[b]; last.After(pol.cooldownStart) {
-		return fmt.Errorf("its cooldown began at %s", last.UTC().Format(time.RFC3339))
-	}
-	return nil
+	return a
+}
+
+func newPromotion(broker int32) *action {
+	return &action{Verb: promote, Broker: broker, Updates: kafka.ConfigUpdates{}, Previous: kafka.ConfigUpdates{}}
 }
 
 // nextDemotion returns the action that reverts the newest unneeded promotion. It skips a promotion if a later promotion
@@ -242,8 +230,7 @@ func (pol policy) nextDemotion() (a *action, blocked error) {
 			continue
 		}
 
-		losses := safety.Losses(pol.s, safety.Plan{Config: promotion.Previous})
-		err := cmp.Or(pol.checkBroker(promotion.Broker), checkUnlisted(pol.s, promotion.Previous), safety.Refuse(losses))
+		err := pol.checkDemotion(promotion)
 		if err == nil {
 			return &action{
 				Verb:     demote,
@@ -259,22 +246,20 @@ func (pol policy) nextDemotion() (a *action, blocked error) {
 	return nil, blocked
 }
 
-// checkUnlisted checks that a demotion does not, as a side effect, promote an observer that fails [checkTopic]. That
-// can happen when it removes a topic's own list, and the default list has shrunk in the meantime.
-func checkUnlisted(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
-	after := *s
-	after.Observers = s.Observers.With(updates)
-	for i, t := range s.Topics {
-		for _, b := range s.Brokers {
-			if !s.Listed(t.Name, b.ID) || after.Listed(t.Name, b.ID) {
-				continue
-			}
-			if err := checkTopic(s, &s.Topics[i], b.ID); err != nil {
-				return fmt.Errorf("that would promote broker %d, but %w", b.ID, err)
-			}
-		}
+// checkDemotion returns the reason why a promotion that is no longer needed cannot be reverted yet, or nil.
+func (pol policy) checkDemotion(promotion action) error {
+	switch last := pol.LastAction[promotion.Broker]; {
+	case slices.Contains(pol.Overridden, promotion.Broker):
+		return errOverridden
+	case last.After(pol.cooldownStart):
+		return fmt.Errorf("its cooldown began at %s", last.UTC().Format(time.RFC3339))
+	case pol.File != nil && len(pol.File.ConfirmedBy) == 0:
+		// If the list arrived after the demotion, it would look like an operator's change.
+		return errors.New("the brokers have not all reported the last list yet")
 	}
-	return nil
+
+	losses := safety.Losses(pol.s, safety.Plan{Config: promotion.Previous})
+	return cmp.Or(configUnsettled(pol.s), operate.CheckPatch(pol.s), safety.Refuse(losses))
 }
 
 // canRevert reports whether the promotion can be reverted. Every affected partition must be known to keep
@@ -284,15 +269,14 @@ func canRevert(s *kafka.Snapshot, promotion action) bool {
 	for p := range health.Partitions(s) {
 		after := p.Under(reverted)
 		demoted := func(broker int32) bool { return after.IsObserver(broker) && !p.IsObserver(broker) }
-		if !slices.ContainsFunc(p.Replicas, demoted) {
+		becomesManual := p.HasObserver() && p.AutoPromotes() && !after.AutoPromotes()
+		if !becomesManual && !slices.ContainsFunc(p.Replicas, demoted) {
 			continue
 		}
 
 		inSync := func(broker int32) bool { return p.Replica(broker).Condition == health.InSync }
 		sound := p.HasLeader() && p.Topic.MinISR.Known && lo.EveryBy(p.ISR, inSync)
-		// A partition with too few full replicas needs its observers forever, so waiting would not help.
-		needed := after.NeedsObservers() && !after.HasTooFewFullReplicas()
-		if !sound || needed {
+		if !sound || after.AwaitsPromotion() {
 			return false
 		}
 	}

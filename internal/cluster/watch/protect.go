@@ -209,10 +209,14 @@ func (p *protector) checkNoIncident(s *kafka.Snapshot) error {
 	return cmp.Or(err, operate.CheckComplete(s), layoutUnsettled(s))
 }
 
-// layoutUnsettled is like configUnsettled, but also requires the brokers to agree on the stored layout.
+// layoutUnsettled is like configUnsettled, but also requires the brokers to have the patch, and to agree on the
+// stored layout and on their files.
 func layoutUnsettled(s *kafka.Snapshot) error {
-	if err := configUnsettled(s); err != nil {
+	if err := cmp.Or(configUnsettled(s), operate.CheckPatch(s)); err != nil {
 		return err
+	}
+	if s.Observers.FilesDiffer() {
+		return errors.New("the observer.ids files differ")
 	}
 	if ids := s.BrokersWhere(func(b kafka.Broker) bool { return b.Outdated }); len(ids) > 0 {
 		return fmt.Errorf("the stored layout may differ on %s", textutil.Brokers(ids))
@@ -381,7 +385,8 @@ func (p *protector) checkUnchanged(ctx context.Context, s *kafka.Snapshot, moves
 			len(now.Adding)+len(now.Removing) > 0
 	}
 
-	configChanged := layoutUnsettled(latest) != nil || !maps.Equal(latest.Observers.Configs, s.Observers.Configs)
+	configChanged := layoutUnsettled(latest) != nil || !maps.Equal(latest.Observers.Configs, s.Observers.Configs) ||
+		!latest.Observers.Union().Equal(s.Observers.Union())
 	if configChanged || slices.ContainsFunc(moves, changed) {
 		return errObsolete
 	}

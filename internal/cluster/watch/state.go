@@ -6,6 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 )
@@ -19,22 +22,30 @@ const (
 	promote verb = "promote"
 	demote  verb = "demote"
 	protect verb = "protect"
+	// distribute is a run of [Options.Distribute].
+	distribute verb = "distribute"
 )
 
-// action is one atomic change to the observer lists.
+// action is one atomic change, either to the cluster's observer settings or to the observer.ids files.
 type action struct {
 	Verb   verb   `json:"verb"`
 	Broker int32  `json:"broker"`
 	Reason string `json:"reason"`
-	// Updates and Previous contain the broker IDs and racks of each changed list, after and before the action.
+	// Updates and Previous contain each changed list or promotion policy, after and before the action.
 	Updates  kafka.ConfigUpdates `json:"updates"`
 	Previous kafka.ConfigUpdates `json:"previous"`
+	// UncleanTopics is [operate.Change.UncleanTopics].
+	UncleanTopics []string `json:"uncleanTopics,omitempty"`
 	// Reverts is the index in state.Promotions of the promotion that a demotion reverts.
 	Reverts int `json:"reverts,omitempty"`
 }
 
 func (a action) attrs() []any {
-	return []any{"broker", a.Broker, "reason", a.Reason, "config", a.Updates, "previous", a.Previous}
+	attrs := []any{"broker", a.Broker, "reason", a.Reason, "config", a.Updates, "previous", a.Previous}
+	if len(a.UncleanTopics) > 0 {
+		attrs = append(attrs, "uncleanTopics", a.UncleanTopics)
+	}
+	return attrs
 }
 
 // event is a record of the audit log.
@@ -44,10 +55,21 @@ type event struct {
 	// topics and moves are set instead of action in events about protecting new topics.
 	topics []string
 	moves  []operate.Move
+	// output is what a run of [Options.Distribute] has printed.
+	output string
 }
 
 func (e event) attrs() []any {
 	switch {
+	case e.Verb == distribute:
+		attrs := []any{"config", e.Updates}
+		if e.Reason != "" {
+			attrs = append(attrs, "reason", e.Reason)
+		}
+		if e.output != "" {
+			attrs = append(attrs, "output", e.output)
+		}
+		return attrs
 	case e.Verb != "":
 		return e.action.attrs()
 	case e.Reason != "":
@@ -62,6 +84,7 @@ const (
 	eventFailed       = "failed"
 	eventReleased     = "released"
 	eventRedistribute = "redistribute"
+	eventDistributed  = "distributed"
 )
 
 // state is what a watcher remembers across restarts. Its methods return modified copies.
@@ -71,9 +94,13 @@ type state struct {
 	Racks map[int32]string `json:"racks"`
 	// Promotions are those that the watcher made and may revert, oldest first.
 	Promotions []action `json:"promotions"`
-	// Pending is the action that was submitted at PendingSince, until its outcome is known.
+	// File is the list for the observer.ids files, or nil; see files.go.
+	File *wantedFile `json:"file,omitempty"`
+	// Pending is the change of the cluster's settings that was submitted at PendingSince, until its outcome is known.
 	Pending      *action   `json:"pending,omitempty"`
 	PendingSince time.Time `json:"pendingSince,omitzero"`
+	// Unconfirmed lists the last action on each broker, from when it is stored until the ISRs have changed.
+	Unconfirmed []action `json:"unconfirmed,omitempty"`
 	// LastAction maps each broker to the time of its last promotion or demotion, which starts [Options.Cooldown].
 	LastAction map[int32]time.Time `json:"lastAction"`
 	// Overridden lists the brokers whose promotion an operator changed. They are left alone until the incident ends.
@@ -94,28 +121,36 @@ func (st state) begin(a action, now time.Time) state {
 	return st
 }
 
-// complete records that the pending action took effect.
-func (st state) complete(now time.Time) (state, event) {
-	a := *st.Pending
-	st.Pending = nil
-	st.PendingSince = time.Time{}
+// store records an action that is now in the cluster's configuration, or that has become the wanted list for the files.
+func (st state) store(a action, now time.Time) state {
+	if list, found := a.Updates.File(); found {
+		st.File = &wantedFile{IDs: list.IDs}
+	} else {
+		st.Pending, st.PendingSince = nil, time.Time{}
+	}
+
 	st.Promotions = slices.Clone(st.Promotions)
 	if a.Verb == promote {
 		st.Promotions = append(st.Promotions, a)
 	} else {
 		st.Promotions = slices.Delete(st.Promotions, a.Reverts, a.Reverts+1)
 	}
+	st.Unconfirmed = append(withoutBroker(st.Unconfirmed, a.Broker), a)
 
 	last := map[int32]time.Time{}
 	maps.Copy(last, st.LastAction)
 	last[a.Broker] = now
 	st.LastAction = last
-	return st, event{name: string(a.Verb) + "d", action: a}
+	return st
 }
 
-// reconcile resolves the pending action, and drops the promotions that someone else has changed. It fails if the state
-// belongs to another cluster.
-func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []event, err error) {
+func withoutBroker(actions []action, broker int32) []action {
+	return slices.DeleteFunc(slices.Clone(actions), func(a action) bool { return a.Broker == broker })
+}
+
+// reconcile resolves the pending action, follows the changes that operators have made, and confirms the actions that
+// have taken effect. It fails if the state belongs to another cluster.
+func (st state) reconcile(s *kafka.Snapshot, d *distribution, now time.Time) (_ state, events []event, err error) {
 	if st.Cluster != "" && st.Cluster != s.ClusterID {
 		return st, nil, fmt.Errorf("the state directory belongs to cluster %s, but this is %s; use one per cluster",
 			st.Cluster, s.ClusterID)
@@ -130,13 +165,17 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		return st, nil, nil
 	}
 
-	s = st.ignoringStaleFiles(s)
+	var adopted bool
+	if st.File, adopted = st.File.reconcile(&s.Observers); adopted {
+		st.Unconfirmed = nil
+	}
+	distributed := st.File == nil || s.Observers.Reflects(st.File.updates()) && d.succeeded(st.File)
+	s = st.assumeDistributed(s)
+
 	switch {
 	case st.Pending == nil:
 	case s.Observers.Reflects(st.Pending.Updates):
-		var completed event
-		st, completed = st.complete(now)
-		events = append(events, completed)
+		st = st.store(*st.Pending, now)
 	case s.NoController || now.Sub(st.PendingSince) < pendingTimeout: // a new controller may still commit the request
 		return st, nil, nil
 	default:
@@ -144,24 +183,73 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 		st.Pending = nil
 		a.Reason = "the configuration does not reflect the request"
 		events = append(events, event{name: eventFailed, action: a})
-		if !s.Observers.Reflects(a.Previous) && !s.Observers.FilesDiffer() { // somebody else has changed the list
+		if !s.Observers.Reflects(a.Previous) { // somebody else has changed the list
 			st.Overridden = append(slices.Clip(st.Overridden), a.Broker)
 		}
 	}
 
-	// Undo the promotions on a copy of the configuration, newest first. If the copy does not match a promotion, somebody
-	// else has changed that list, and the watcher will no longer revert that promotion.
+	st, released := st.release(s)
+	st, confirmed := st.confirm(s, distributed)
+	return st, slices.Concat(events, released, confirmed), nil
+}
+
+// release drops the promotions that somebody else has changed, so that the watcher no longer reverts them. To find
+// them, it undoes the promotions on a copy of the configuration, newest first.
+func (st state) release(s *kafka.Snapshot) (_ state, events []event) {
 	config := s.Observers
 	for i, a := range slices.Backward(st.Promotions) {
-		if config.Reflects(a.Updates) {
+		filesAreReplaced := a.Updates.IsOnlyFile() && !config.UsesFile()
+		if config.Reflects(a.Updates) && !filesAreReplaced {
 			config = config.With(a.Previous)
 			continue
 		}
 		st.Promotions = slices.Delete(slices.Clone(st.Promotions), i, i+1)
+		st.Unconfirmed = withoutBroker(st.Unconfirmed, a.Broker)
 		st.Overridden = append(slices.Clip(st.Overridden), a.Broker)
 		a.Reason = "somebody else has changed the observer list"
 		events = append(events, event{name: eventReleased, action: a})
 	}
 	st.Overridden = slices.DeleteFunc(slices.Clone(st.Overridden), func(b int32) bool { return !inIncident(s, b) })
-	return st, events, nil
+	return st, events
+}
+
+// confirm returns the events "promoted" and "demoted" for the actions that have changed the ISRs. A demotion also needs
+// its list on every node, because the ISRs do not show that a controller would still elect the observer.
+func (st state) confirm(s *kafka.Snapshot, distributed bool) (_ state, events []event) {
+	confirmed, rest := lo.FilterReject(st.Unconfirmed, func(a action, _ int) bool {
+		if a.Verb == promote {
+			return hasJoined(s, a)
+		}
+		return distributed && hasLeft(s, a.Broker)
+	})
+	for _, a := range confirmed {
+		st.Unconfirmed = rest
+		events = append(events, event{name: string(a.Verb) + "d", action: a})
+	}
+	return st, events
+}
+
+// hasJoined reports whether a promoted broker is in an ISR that excluded it before, and no writes still wait for it.
+func hasJoined(s *kafka.Snapshot, promotion action) (joined bool) {
+	before := s.Observers.With(promotion.Previous)
+	for p := range health.Partitions(s) {
+		if p.State() == health.BelowMinISR && isKeptOut(p, promotion.Broker) {
+			return false
+		}
+		if !joined && p.HasLeader() && p.InISR(promotion.Broker) {
+			earlier := p.Under(before)
+			joined = earlier.IsObserver(promotion.Broker) && !earlier.AutoPromotes()
+		}
+	}
+	return joined
+}
+
+// hasLeft reports whether an observer has left all ISRs that do not need it.
+func hasLeft(s *kafka.Snapshot, broker int32) bool {
+	for p := range health.Partitions(s) {
+		if p.IsSurplus(broker) {
+			return false
+		}
+	}
+	return true
 }

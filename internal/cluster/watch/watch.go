@@ -32,7 +32,7 @@ type Options struct {
 	Throttle int64
 	// Distribute writes the observer.ids files. Without it, Promote cannot change a list that comes from those files.
 	Distribute operate.Distributor
-	// Cooldown is the minimum time between two actions on the same broker.
+	// Cooldown is the minimum time from the promotion of a broker to its demotion.
 	Cooldown time.Duration
 	// PartitionMetrics adds series for each partition.
 	PartitionMetrics bool
@@ -45,14 +45,13 @@ type Options struct {
 
 // Watcher watches one cluster. Only its Metrics are safe for concurrent use.
 type Watcher struct {
-	Metrics *Metrics
-	options Options
-	connect func() (*kafka.Client, error)
-	client  *kafka.Client // nil after a failed scan
-	journal *Journal
-	joins   joins
-	// redistributeAt is when the observer.ids files are next written again, or zero if they need not be.
-	redistributeAt time.Time
+	Metrics      *Metrics
+	options      Options
+	connect      func() (*kafka.Client, error)
+	client       *kafka.Client // nil after a failed scan
+	journal      *Journal
+	joins        joins
+	distribution distribution
 	changeLog
 
 	// While Watcher.protecting is true, only the background goroutine may access the protector.
@@ -93,7 +92,7 @@ func (w *Watcher) Serve(ctx context.Context, listener net.Listener) error {
 	return nil
 }
 
-// Wait waits for the work on new topics that a scan has started.
+// Wait waits for the work that a scan has started in the background.
 func (w *Watcher) Wait() { w.background.Wait() }
 
 // Close calls [Watcher.Wait], and closes the connections to the cluster.
@@ -117,24 +116,24 @@ func (w *Watcher) Run(ctx context.Context) {
 		w.background.Go(func() { w.rehearseRegularly(ctx) })
 	}
 
-	for {
-		w.Scan(ctx)
-		if wait(ctx, w.options.Interval) != nil {
-			return
+	for ctx.Err() == nil {
+		if promoted := w.Scan(ctx); !promoted { // otherwise, the outage may need another observer
+			_ = wait(ctx, w.options.Interval) // fails only if ctx has ended
 		}
 	}
 }
 
 // Scan reads the cluster, updates the metrics, and promotes or demotes at most one broker. It then starts protecting
-// new topics in the background. Canceling ctx stops that work. Failures are logged.
-func (w *Watcher) Scan(ctx context.Context) {
+// new topics in the background, where the observer.ids files are written too. Canceling ctx stops that work. Failures are
+// logged. Scan reports whether it has promoted a broker.
+func (w *Watcher) Scan(ctx context.Context) (promoted bool) {
 	start := time.Now()
 	// Check that the protector is idle before taking the snapshot, so that the snapshot includes all of its changes.
 	idle := !w.protecting.Load()
 	s, err := w.inspect(ctx)
 	switch {
 	case ctx.Err() != nil:
-		return
+		return false
 	case err != nil:
 		w.disconnect()
 		w.Metrics.recordFailure(start)
@@ -143,7 +142,8 @@ func (w *Watcher) Scan(ctx context.Context) {
 		report := status.NewReport(s, w.options.Status)
 		w.Metrics.recordScan(start, s, report)
 		w.logState(report)
-		reconciled := w.act(ctx, s)
+		var reconciled bool
+		reconciled, promoted = w.act(ctx, s)
 		if reconciled && idle {
 			w.startProtector(ctx, s)
 		}
@@ -159,6 +159,7 @@ func (w *Watcher) Scan(ctx context.Context) {
 		err := w.journal.probe()
 		w.Metrics.recordJournal(err == nil, len(w.journal.state.Promotions))
 	}
+	return promoted
 }
 
 func (w *Watcher) inspect(ctx context.Context) (s *kafka.Snapshot, err error) {

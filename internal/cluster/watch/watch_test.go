@@ -171,15 +171,14 @@ var rules = map[string]func(f *fixture){
 		f.scan(0, "4,5")
 		require.Len(f, f.Records("orders", 0, 4), 3)
 	},
-	"cooldown, across restarts": func(f *fixture) {
+	"the cooldown delays only demotions, also across restarts": func(f *fixture) {
 		f.failOver()
 		f.Start(1, 2)
 		f.restart()
 		f.scan(290*time.Second, "5")
 		f.scan(11*time.Second, "4,5")
 		f.Kill(1, 2)
-		f.scan(290*time.Second, "4,5")
-		f.scan(11*time.Second, "5")
+		f.scan(0, "5")
 		require.Equal(f, "started promote promoted started demote demoted promote promoted", f.audited())
 	},
 	"one action per scan": func(f *fixture) {
@@ -248,18 +247,42 @@ var rules = map[string]func(f *fixture){
 		f.scan(time.Hour, "3")
 		require.Equal(f, "started promote promoted released", f.audited())
 	},
-	"skips topics for which the brokers promote automatically": func(f *fixture) {
+	"keeps the roles in topics for which the brokers promote automatically": func(f *fixture) {
 		f.SetDefault("observer.promotion", "under-min-isr")
 		f.CreateTopic("manual", 1, []int32{1, 2, 3, 4})
 		f.SetDefault("observer.topic.manual.promotion", "none")
 		before := f.Defaults()
 		f.Kill(1, 2)
 		f.scan(0, "4,5")
-		require.Equal(f, "5", f.Defaults()["observer.topic.manual.broker.ids"])
-		require.Len(f, f.Defaults(), len(before)+1)
+		require.NotEmpty(f, f.Write("manual", 1))
 		f.Start(1, 2)
 		f.scan(time.Hour, "4,5")
 		require.Equal(f, before, f.Defaults())
+	},
+	"a partition without a leader keeps its observer, and blocks no other": func(f *fixture) {
+		f.CreateAssigned("placed", []int32{1, 2, 4}, []int32{1, 3, 4})
+		f.Write("placed", 1)
+		before := f.Defaults()
+		f.Kill(1, 2)
+		f.scan(0, "4,5")
+		require.Len(f, f.Write("placed", 1), 1)
+		require.Len(f, f.Write("orders", 1), 2)
+		f.Start(1, 2)
+		f.scan(time.Hour, "4,5")
+		require.Equal(f, before, f.Defaults())
+	},
+	"a replica that lags blocks no other": func(f *fixture) {
+		f.CreateTopic("backlog", 1, []int32{1, 2, 3, 4})
+		f.PauseTopics(4, "backlog")
+		f.Write("backlog", 5)
+		f.failOver()
+		require.NotEmpty(f, f.Write("orders", 1))
+		require.Equal(f, "started promote promoted", f.audited())
+	},
+	"promotes only if that restores a partition": func(f *fixture) {
+		f.SetTopicConfig("orders", "min.insync.replicas", "3")
+		f.Kill(1, 2)
+		f.scan(0, "4,5")
 	},
 	"an unreachable cluster has no series": func(f *fixture) {
 		f.scan(0, "4,5")

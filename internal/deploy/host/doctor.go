@@ -312,7 +312,8 @@ func (r *Report) checkIDsFile(h *Home, name string) {
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		if r.Patch.Profile == "minimal" {
-			r.addFinding(Note, "ids-file-missing", "create it, or set "+IDsFileVariable+" to the path that the node uses",
+			r.addFinding(Note, "ids-file-missing",
+				"let 'observerctl protect' write it, or set "+IDsFileVariable+" to the path that the node uses",
 				"%s does not exist, and the minimal profile takes its observers from that file", name)
 		}
 		return

@@ -11,3 +11,9 @@ func TieredRisk(topics string) string {
 	return "A failover that loses records is not safe for tiered topics: " + topics + ". " +
 		"Remote segments can become unreadable. After such a failover, " + TieredRemedy + "."
 }
+
+// UncleanPromotionRisk returns the warning about promoting an observer of topics that allow unclean leader elections.
+func UncleanPromotionRisk(topics string) string {
+	return "Unclean leader election is enabled for " + topics +
+		": Kafka can elect a promoted observer there, even if it lacks acknowledged records."
+}
