@@ -27,6 +27,7 @@ jobs:
           - test-broker
           - test-guard
           - test-operate
+          - test-minimal
           - test-layout
           - test-routine
           - test-integrations
