@@ -83,6 +83,14 @@ func TestProtectListsAnObserverOnlyWhenThatIsSafe(t *testing.T) {
 	}
 }
 
+func TestProtectNamesTheOtherTopicsThatLoseAFullReplica(t *testing.T) {
+	withUntidyCluster(t, func(c console) {
+		c.CreateAssigned("other", []int32{1, 2, 3})
+		c.provideProgram(allNodes, func() {})
+		c.run(exit.Done, "protect other --observer 4 --distribute ./distribute --dry-run", "also applies to", "orders")
+	})
+}
+
 func TestAPartialDistributionFailsAndCanBeRepeated(t *testing.T) {
 	for line, want := range map[string][]int32{
 		"promote 4": nil, "demote 5": {4, 5}, "drain 4 --to 5": {4, 5}, "protect --all --observer 5": {4, 5},

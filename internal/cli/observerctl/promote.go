@@ -165,6 +165,11 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 		printPartialEffect(ctx, env, &o.connection, client, c)
 		return withDistributionRemedy(err)
 	}
+	if errors.Is(err, operate.ErrISRTimeout) && file != nil {
+		printPartialEffect(ctx, env, &o.connection, client, c)
+		return fmt.Errorf("%w. Either a replica is behind, which %s shows, or a broker or a controller has an old file",
+			err, o.quote(advice.Lag))
+	}
 	if err != nil && file != nil && o.runner.Confirmed {
 		return fmt.Errorf("%w. Check the file on every broker and controller, and then run this command again",
 			operate.Interruption(err))

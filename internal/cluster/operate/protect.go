@@ -142,6 +142,10 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 		out.Change.note("There is no spare full replica, so a restart interrupts writes to %s.",
 			textutil.JoinFirst(fragile))
 	}
+	if others := losingReplicas(s, &after, out.Topics); len(others) > 0 {
+		out.Change.note("The observer list also applies to %s, whose full replicas on these brokers become observers and "+
+			"are not replaced. Protect all topics to avoid that.", textutil.JoinFirst(others))
+	}
 	if len(tiered) > 0 {
 		out.Change.note("%s", advice.TieredRisk(textutil.JoinAnd(tiered)))
 	}
@@ -152,6 +156,17 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 		return out, err
 	}
 	return out, out.store(s, planner.Layout)
+}
+
+// losingReplicas returns the topics, other than the given ones, in which a change turns a full replica into an observer.
+func losingReplicas(before, after *kafka.Snapshot, except []string) (topics []string) {
+	for p := range health.Partitions(before) {
+		demoted := func(broker int32) bool { return !p.IsObserver(broker) && p.Under(after.Observers).IsObserver(broker) }
+		if slices.ContainsFunc(p.Replicas, demoted) {
+			topics = append(topics, p.Topic.Name)
+		}
+	}
+	return lo.Without(slices.Compact(topics), except...)
 }
 
 // replacements returns the assignments that give partitions their full replicas while the brokers that become observers

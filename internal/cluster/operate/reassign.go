@@ -315,7 +315,8 @@ func (s summaryError) Error() string {
 func moveBlocker(p health.Partition, m Move) error {
 	to := m.To
 	if !p.HasLeader() {
-		return advice.Errorf("it has no leader to replicate from; see %s", advice.Step{Kind: advice.Elect})
+		return advice.Errorf("it has no leader to replicate from; leave its topic out, or see %s",
+			advice.Step{Kind: advice.Status})
 	}
 
 	// Kafka 3.6, 3.7 and 4.3 never complete a reassignment that is changed so that it no longer adds a broker.

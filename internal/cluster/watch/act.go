@@ -133,7 +133,7 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 // stillDecides returns the check that a second snapshot leads to the same action.
 func (w *Watcher) stillDecides(a action) safety.Precondition {
 	return func(second *kafka.Snapshot) error {
-		_, adopted := w.journal.state.File.reconcile(&second.Observers)
+		_, adopted := w.journal.state.File.reconcile(second, time.Now())
 		again, _ := decide(w.policy(second))
 		if adopted || again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
 			return errObsolete

@@ -25,6 +25,8 @@ import (
 const (
 	// operatorTime is how long the brokers may disagree while an operator's change spreads.
 	operatorTime = 20 * time.Second
+	// transitTime is how long a list may take to arrive after the program has ended, as it does with a ConfigMap.
+	transitTime = 5 * time.Minute
 	// retryFailedAfter is the pause after a failed distribution, while nothing shows that a running node lacks the list.
 	retryFailedAfter = time.Minute
 )
@@ -34,8 +36,20 @@ var errNoDistributor = errors.New("the list comes from the observer.ids files; s
 // wantedFile is the list that the observer.ids file of every node should have.
 type wantedFile struct {
 	IDs []int32 `json:"ids"`
-	// ConfirmedBy lists the brokers that were running whenever all running brokers reported this list.
+	// ConfirmedBy lists the brokers that have reported this list. Arrived is set once all running brokers have.
 	ConfirmedBy []int32 `json:"confirmedBy"`
+	Arrived     bool    `json:"arrived"`
+	// Replaced is the watcher's previous list, if that had not arrived yet. It may still do so until ReplacedUntil.
+	Replaced      []int32   `json:"replaced,omitempty"`
+	ReplacedUntil time.Time `json:"replacedUntil,omitzero"`
+}
+
+// replace returns the wanted list after an action of the watcher. The receiver may be nil.
+func (f *wantedFile) replace(ids []int32, now time.Time) *wantedFile {
+	if f == nil || f.Arrived {
+		return &wantedFile{IDs: ids}
+	}
+	return &wantedFile{IDs: ids, Replaced: f.IDs, ReplacedUntil: now.Add(transitTime)}
 }
 
 func (f *wantedFile) updates() kafka.ConfigUpdates {
@@ -45,28 +59,45 @@ func (f *wantedFile) updates() kafka.ConfigUpdates {
 // reconcile returns the list that is wanted after a scan. It is nil if the files are not in use, or if the brokers have
 // never agreed on a list. The receiver may be nil.
 //
-// An operator has changed the list if all running brokers agree on another one, and one of them had ours before.
-// Without the second condition, they may just be slow, or may have been down during the change. A broker that cannot
-// read its file has no say.
-func (f *wantedFile) reconcile(o *kafka.Observers) (next *wantedFile, adopted bool) {
+// An operator has changed the list if a broker that had ours reports another one. Other brokers may just be slow, or may
+// have been down during a change. That list is adopted once all running brokers agree on it, or at once if it promotes
+// a broker during an incident, because writes may already depend on that. A broker that cannot read its file has no say.
+func (f *wantedFile) reconcile(s *kafka.Snapshot, now time.Time) (next *wantedFile, adopted bool) {
+	o := &s.Observers
 	if !o.UsesFile() {
 		return nil, false
 	}
 
 	readable := slices.Sorted(maps.Keys(lo.OmitByKeys(o.Files, lo.Keys(o.FileProblems))))
-	if len(lo.UniqBy(readable, func(id int32) string { return o.Files[id].String() })) != 1 {
-		return f, false
+	reporting := func(ids []int32) *wantedFile {
+		brokers := lo.Filter(readable, func(id int32, _ int) bool { return slices.Equal(o.Files[id].IDs, ids) })
+		return &wantedFile{IDs: ids, ConfirmedBy: brokers, Arrived: len(brokers) > 0 && len(brokers) == len(readable)}
+	}
+	for _, broker := range readable {
+		switch other := reporting(o.Files[broker].IDs); {
+		case f == nil:
+			if other.Arrived {
+				return other, false
+			}
+		case slices.Equal(other.IDs, f.IDs) || !slices.Contains(f.ConfirmedBy, broker):
+		case slices.Equal(other.IDs, f.Replaced) && now.Before(f.ReplacedUntil):
+		case other.Arrived || promotesInIncident(s, f.IDs, other.IDs):
+			return other, true
+		}
+	}
+	if f == nil {
+		return nil, false
 	}
 
-	switch reported := (&wantedFile{IDs: o.Files[readable[0]].IDs, ConfirmedBy: readable}); {
-	case f == nil:
-		return reported, false
-	case slices.Equal(f.IDs, reported.IDs):
-		return &wantedFile{IDs: f.IDs, ConfirmedBy: lo.Union(f.ConfirmedBy, reported.ConfirmedBy)}, false
-	case lo.Some(f.ConfirmedBy, reported.ConfirmedBy):
-		return reported, true
-	}
-	return f, false
+	ours, confirmed := reporting(f.IDs), *f
+	confirmed.ConfirmedBy, confirmed.Arrived = lo.Union(f.ConfirmedBy, ours.ConfirmedBy), f.Arrived || ours.Arrived
+	return &confirmed, false
+}
+
+// promotesInIncident reports whether a change of the list only removes brokers, and partitions may depend on each.
+func promotesInIncident(s *kafka.Snapshot, before, after []int32) bool {
+	promoted, demoted := lo.Difference(before, after)
+	return len(demoted) == 0 && lo.EveryBy(promoted, func(broker int32) bool { return inIncident(s, broker) })
 }
 
 // assumeDistributed returns the snapshot as if all files had the wanted list.

@@ -130,7 +130,8 @@ var fileRules = map[string]func(f *files){
 		f.delay = 62 * time.Second
 		f.run(5*time.Second, "promote", 3)
 		f.Start(1, 2)
-		f.run(10*time.Minute, cycle, 1, 2, 3)
+		f.run(30*time.Second, "promote demote", 1, 2, 3)
+		f.run(10*time.Minute, "promote demote demoted", 1, 2, 3)
 		f.requireEverywhere(4, 5)
 	},
 	"watch stops between the brokers and the controllers": func(f *files) {
@@ -195,6 +196,65 @@ var fileRules = map[string]func(f *files){
 		f.restart()
 		f.run(time.Minute, "promote promoted released", 3, 4)
 		f.requireEverywhere()
+	},
+	"an operator's list is completed on the controllers": func(f *files) {
+		f.WriteObserverFile([]int32{5}, 1, 2, 3, 4, 5)
+		f.run(time.Minute, "", 1, 2, 3, 4)
+		f.requireEverywhere(5)
+	},
+	"an operator's promotion is kept if a broker returns with its old file": func(f *files) {
+		f.Kill(1, 2, 5)
+		f.WriteObserverFile([]int32{5}, 101, 102, 103, 3, 4)
+		f.Start(5)
+		f.restart()
+		f.run(time.Minute, "", 3, 4)
+		f.requireEverywhere(5)
+	},
+	"an operator's promotion for an election is kept if one broker cannot be written": func(f *files) {
+		f.reachable, f.end = lo.Without(allNodes, 5), fail
+		f.Kill(1, 2, 3)
+		f.WriteObserverFile([]int32{5}, 101, 102, 103, 4)
+		f.run(time.Minute, "", f.Partition("orders", 0).ISR...)
+		assert.Equal(f, []int32{5}, f.ObserverFile(101))
+	},
+	"a broker that cannot be written prevents no demotion": func(f *files) {
+		f.reachable, f.end = lo.Without(allNodes, 5), fail
+		f.Kill(1, 2)
+		f.run(time.Minute, "promote promoted", 3, 4)
+		f.Start(1, 2)
+		f.run(time.Hour, "promote promoted demote", 1, 2, 3)
+	},
+	"a partition without a leader prevents no demotion": func(f *files) {
+		f.CreateTopic("scratch", 1, []int32{2, 4})
+		f.Kill(1, 2)
+		f.run(time.Minute, "promote promoted", 3, 4)
+		f.Start(1)
+		f.run(time.Hour, cycle, 1, 3)
+	},
+	"an override ends when another broker fails": func(f *files) {
+		f.CreateTopic("scratch", 1, []int32{2, 4})
+		f.SetTopicConfig("scratch", "min.insync.replicas", "1")
+		f.Kill(1, 2)
+		f.run(time.Minute, "promote promoted", 3, 4)
+		f.Start(1)
+		f.WriteObserverFile([]int32{4, 5}, allNodes...)
+		f.run(time.Hour, "promote promoted released", 1, 3)
+		f.Kill(1)
+		f.run(time.Minute, "promote promoted released promote promoted", 3, 4)
+	},
+	"a demotion that arrives after the next promotion is not an operator's change": func(f *files) {
+		f.Kill(1, 2)
+		f.run(time.Minute, "promote promoted", 3, 4)
+		f.Start(1, 2)
+		f.run(time.Minute, "promote promoted", 1, 2, 3, 4)
+		f.delay = 62 * time.Second
+		<-time.After(time.Hour)
+		f.run(5*time.Second, "promote promoted demote", 1, 2, 3, 4)
+		f.WriteObserverFile([]int32{4, 5}, 101, 102, 103, 1, 2)
+		f.Kill(1, 2)
+		f.Stop(4)
+		f.Start(4)
+		f.run(30*time.Minute, "promote promoted demote promote promoted", 3, 4)
 	},
 	"another list on one broker is replaced": func(f *files) {
 		f.WriteObserverFile(nil, 3)

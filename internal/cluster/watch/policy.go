@@ -253,9 +253,6 @@ func (pol policy) checkDemotion(promotion action) error {
 		return errOverridden
 	case last.After(pol.cooldownStart):
 		return fmt.Errorf("its cooldown began at %s", last.UTC().Format(time.RFC3339))
-	case pol.File != nil && len(pol.File.ConfirmedBy) == 0:
-		// If the list arrived after the demotion, it would look like an operator's change.
-		return errors.New("the brokers have not all reported the last list yet")
 	}
 
 	losses := safety.Losses(pol.s, safety.Plan{Config: promotion.Previous})
@@ -263,14 +260,16 @@ func (pol policy) checkDemotion(promotion action) error {
 }
 
 // canRevert reports whether the promotion can be reverted. Every affected partition must be known to keep
-// min.insync.replicas responsive full replicas afterwards.
+// min.insync.replicas responsive full replicas afterwards. A partition without a leader gains nothing from a promotion,
+// unless it waits for the promoted broker.
 func canRevert(s *kafka.Snapshot, promotion action) bool {
 	reverted := s.Observers.With(promotion.Previous)
 	for p := range health.Partitions(s) {
 		after := p.Under(reverted)
 		demoted := func(broker int32) bool { return after.IsObserver(broker) && !p.IsObserver(broker) }
 		becomesManual := p.HasObserver() && p.AutoPromotes() && !after.AutoPromotes()
-		if !becomesManual && !slices.ContainsFunc(p.Replicas, demoted) {
+		isAffected := becomesManual || slices.ContainsFunc(p.Replicas, demoted)
+		if !isAffected || !p.HasLeader() && !slices.Contains(slices.Concat(p.ISR, p.ELR), promotion.Broker) {
 			continue
 		}
 

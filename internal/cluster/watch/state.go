@@ -103,8 +103,10 @@ type state struct {
 	Unconfirmed []action `json:"unconfirmed,omitempty"`
 	// LastAction maps each broker to the time of its last promotion or demotion, which starts [Options.Cooldown].
 	LastAction map[int32]time.Time `json:"lastAction"`
-	// Overridden lists the brokers whose promotion an operator changed. They are left alone until the incident ends.
+	// Overridden lists the brokers whose promotion an operator changed. They are left alone until the incident ends, or
+	// until another one begins with the loss of a broker that is not in Offline.
 	Overridden []int32 `json:"overridden"`
+	Offline    []int32 `json:"offline,omitempty"`
 }
 
 // revertsUnknownPromotion reports whether the pending action is a demotion whose index is out of range.
@@ -124,7 +126,7 @@ func (st state) begin(a action, now time.Time) state {
 // store records an action that is now in the cluster's configuration, or that has become the wanted list for the files.
 func (st state) store(a action, now time.Time) state {
 	if list, found := a.Updates.File(); found {
-		st.File = &wantedFile{IDs: list.IDs}
+		st.File = st.File.replace(list.IDs, now)
 	} else {
 		st.Pending, st.PendingSince = nil, time.Time{}
 	}
@@ -166,10 +168,19 @@ func (st state) reconcile(s *kafka.Snapshot, d *distribution, now time.Time) (_ 
 	}
 
 	var adopted bool
-	if st.File, adopted = st.File.reconcile(&s.Observers); adopted {
+	if st.File, adopted = st.File.reconcile(s, now); adopted {
 		st.Unconfirmed = nil
+		d.due = "an operator has changed the list" // nothing shows whether the change has reached the controllers
 	}
-	distributed := st.File == nil || s.Observers.Reflects(st.File.updates()) && d.succeeded(st.File)
+
+	offline := s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
+	if !lo.Every(st.Offline, offline) {
+		st.Overridden = nil
+	}
+	st.Offline = offline
+
+	distributed := st.File == nil ||
+		s.Observers.Reflects(st.File.updates()) && d.succeeded(st.File) && now.After(st.File.ReplacedUntil)
 	s = st.assumeDistributed(s)
 
 	switch {
