@@ -102,7 +102,7 @@ bench: build
 	$(GO) test -timeout 1h -run '^$$' -bench DemoUp -benchtime 1x ./test/e2e/tutorial
 	@echo 'The limits for demo up are 45 s and 3 GB.'
 	ci/bench-watch $(OBSERVERCTL) $(GO)
-	$(GO) test -timeout 1h -run '^$$' -bench 'ObserverCheck|Fencing' -benchtime 1x ./test/patch
+	$(GO) test -timeout 1h -run '^$$' -bench 'ObserverCheck|IdleFetch|Fencing' -benchtime 1x ./test/patch
 	$(LONG_TEST) -run TestSwitchover ./test/e2e/operate >bin/switchover.log
 	@echo 'Switchovers on four local brokers, under traffic. The limit is 5 s.'
 	@grep 'partitions led from' bin/switchover.log

@@ -25,6 +25,6 @@ anchors:
   after: "private boolean isValidNewLeader("
 # Fixes a Kafka defect in eligible leader replicas (ELR), which cannot be enabled in production before 4.0.
 - hunk: elr-assignment
-  releases: ">=4.0 <4.5"
+  releases: ">=4.0"
   in: "private void maybePopulateTargetElr("
   after: "targetElr = candidateSet.stream()"

@@ -65,7 +65,7 @@ anchors:
 # Fixes a Kafka defect. The hunk goes at the end of the method, because a future fix in Kafka would throw an exception
 # if this hunk had already removed the entries.
 - hunk: elr-index
-  releases: ">=4.0 <4.5"
+  releases: ">=4.0"
   in: "int removeTopicElrs("
   before: "return numRemoved;"
 - hunk: placement

@@ -98,7 +98,7 @@ experiment-%: build build-lab
 	$(WITH_GO) $(ON_TMPFS) $(LAB) experiment $* --version $(VERSION) --out evidence/experiments
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 
-## throughput: compare patched and stock brokers, in half an hour; writes evidence/ (ARGS="-series 30")
+## throughput: compare patched and stock brokers, in an hour; writes evidence/ (ARGS="-series 30")
 throughput:
 	$(ON_TMPFS) $(LONG_TEST) -run ProducerThroughput ./test/bench/throughput -series 12 -update $(ARGS)
 	$(MAKE) regenerate GO_COMMAND=$(GO)

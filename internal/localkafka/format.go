@@ -75,7 +75,7 @@ func (c *Cluster) Format(ctx context.Context, id int32, args ...string) error {
 // RunTool runs the main class behind one of Kafka's scripts on the node's class path, and returns its combined
 // output. The error includes that output.
 func (n *Node) RunTool(ctx context.Context, class string, args ...string) (string, error) {
-	jvm := slices.Concat(jvmFlags(), n.archiveFlags(), []string{"-Xmx128m"}, runtimeFlags(n.Dir, n.classpath))
+	jvm := slices.Concat(JVMFlags(n.archiveFlags()), []string{"-Xmx128m"}, runtimeFlags(n.Dir, n.classpath))
 	out, err := exec.CommandContext(ctx, n.java, slices.Concat(jvm, []string{class}, args)...).CombinedOutput()
 	if err != nil {
 		return string(out), fmt.Errorf("%s %s: %w\n%s", class, strings.Join(args, " "), err, out)

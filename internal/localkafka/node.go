@@ -141,7 +141,7 @@ func (n *Node) arguments() []string {
 	if !n.IsBroker() {
 		heap = "-Xmx192m"
 	}
-	args := slices.Concat(jvmFlags(), n.flags, []string{heap}, runtimeFlags(n.Dir, n.classpath))
+	args := slices.Concat(JVMFlags(n.flags), []string{heap}, runtimeFlags(n.Dir, n.classpath))
 	if n.JMXPort != 0 {
 		const jmx = "-Dcom.sun.management.jmxremote."
 		args = append(args,
@@ -167,15 +167,16 @@ func runtimeFlags(dir string, classpath []string) []string {
 	}
 }
 
-// jvmFlags minimizes CPU use, since many nodes share one machine.
-func jvmFlags() []string {
-	return []string{
+// JVMFlags returns the flags of a node's JVM, followed by the given ones, which take precedence. They minimize CPU use,
+// since many nodes share one machine.
+func JVMFlags(extra []string) []string {
+	return append([]string{
 		"-XX:+UseSerialGC",
 		"-XX:TieredStopAtLevel=1",
 		"-Xshare:auto",
 		"-XX:-UsePerfData",
 		"-Djava.net.preferIPv4Stack=true",
-	}
+	}, extra...)
 }
 
 // Running reports whether the process exists, even if paused.

@@ -213,7 +213,9 @@ if (!isFuture && log.exists(offset < _.logEndOffset)) lineage.markIncomplete()
 // endregion
 
 // region failover-offset/declare: for a log whose last epoch is lastEpoch, the first offset lost in a failover
-def lostFrom(lastEpoch: Int): Long = failoverAfter(lastEpoch).fold(Long.MaxValue)(_.getValue.longValue)
+def lostFrom(lastEpoch: Int): Long =
+  if (ObserverFailovers.current.isEmpty) Long.MaxValue // the usual case of every fetch, which must not allocate
+  else failoverAfter(lastEpoch).fold(Long.MaxValue)(_.getValue.longValue)
 
 /** Whether a leader other than a failover's winner wants to remove records that the failover is going to keep. */
 def awaitsElection(lastEpoch: Int, from: Long): Boolean = failoverAfter(lastEpoch).exists(from < _.getValue) &&

@@ -35,13 +35,11 @@ private def divergenceOffset(tp: TopicPartition, remote: EpochEndOffset): Option
 
 // endregion
 
-// region lineage/declare: the leader's reports for the partitions that have diverged in the last response
-private var lineageReports = Map.empty[TopicPartition, ObserverLineage.Report]
+// region lineage/declare: the last response has the leader's reports for the partitions that have diverged
+private var lastResponse: collection.Map[TopicPartition, FetchData] = Map.empty
 
 override protected def beforeProcessing(response: collection.Map[TopicPartition, FetchData]): Unit =
-  lineageReports = response.iterator.collect {
-    case (tp, data) if FetchResponse.isDivergingEpoch(data) => tp -> ObserverLineage.reportIn(data)
-  }.toMap
+  lastResponse = response
 
 // endregion
 
@@ -61,7 +59,8 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   val awaitsSalvage = partition.isObserver(brokerConfig.brokerId) && partition.lostFrom(lastEpoch) < log.logEndOffset
   // Compaction can remove all records of an epoch, so the leader can lack an epoch without having lost data.
   val explainedByCompaction = log.config.compact && leaderEpochEnds.get(tp).exists(_ >= log.highWatermark)
-  def verdict = partition.lineage.judge(lineageReports.getOrElse(tp, null), state.offset, epoch => {
+  def report = lastResponse.get(tp).filter(FetchResponse.isDivergingEpoch).map(ObserverLineage.reportIn).orNull
+  def verdict = partition.lineage.judge(report, state.offset, epoch => {
     val end = endOffsetForEpoch(tp, epoch)
     if (end.isEmpty) Long.MaxValue else end.get.offset
   })

@@ -23,7 +23,7 @@ public final class ObserverFailovers {
     private static final String PREFIX = "observer.note.failovers.";
     private static final Pattern ENTRY = Pattern.compile("([\\w-]{22}:\\d{1,10}):(\\d{1,10}):(\\d{1,18})(:\\d+)?");
 
-    private static ObserverFailovers current;
+    private static volatile ObserverFailovers current = new ObserverFailovers(ObserverConfig.current());
 
     private final ObserverConfig config;
     /** The offsets by TOPIC_ID:PARTITION and leader epoch. */
@@ -47,10 +47,15 @@ public final class ObserverFailovers {
         }
     }
 
-    public static synchronized ObserverFailovers current() {
-        ObserverConfig config = ObserverConfig.current();
-        if (current == null || current.config != config) current = new ObserverFailovers(config);
-        return current;
+    /** Takes no lock, because every fetch calls it. Threads that race after a change only repeat each other's work. */
+    public static ObserverFailovers current() {
+        ObserverFailovers cached = current;
+        if (cached.config != ObserverConfig.current()) current = cached = new ObserverFailovers(ObserverConfig.current());
+        return cached;
+    }
+
+    public boolean isEmpty() {
+        return offsets.isEmpty();
     }
 
     /** Whether the partition's latest failover has chosen a broker other than this one. */

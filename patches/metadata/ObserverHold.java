@@ -198,15 +198,14 @@ public final class ObserverHold {
     private Errors admitToGroup(AbstractRequest request, String group, boolean isHeld) {
         switch (request.apiKey().name()) {
             case "JOIN_GROUP":
-                return retryIf(isHeld && !hasMemberId(request));
+                return retryIf(isHeld && field(request, "memberId").equals(""));
             case "SYNC_GROUP":
                 if (!isHeld) onJoined(group);
                 return Errors.NONE;
             case "OFFSET_COMMIT":
                 return admitCommit(group, (int) field(request, "generationIdOrMemberEpoch") >= 0);
-            case "TXN_OFFSET_COMMIT":
-                Errors error = admitCommit(group, hasMemberId(request));
-                return error != Errors.NONE ? error : retryIf(isHeld);
+            case "TXN_OFFSET_COMMIT": // an affected producer is fenced, so it cannot commit an old position later
+                return retryIf(isHeld);
             default: // a heartbeat
                 boolean joins = field(request, "memberEpoch").equals(0);
                 if (joins && !isHeld) onJoined(group);
@@ -225,10 +224,6 @@ public final class ObserverHold {
 
     private void onJoined(String group) {
         if (has(EVICTED, group)) rejoined.add(group);
-    }
-
-    private static boolean hasMemberId(AbstractRequest request) {
-        return !field(request, "memberId").equals("");
     }
 
     private static Errors retryIf(boolean isHeld) {

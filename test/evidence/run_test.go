@@ -170,8 +170,3 @@ func TestStoredEvidenceIsSmall(t *testing.T) {
 	}))
 	require.Less(t, size, int64(5_000_000), "bytes on disk")
 }
-
-// With 0 hits in n samples, the 95% upper confidence bound is about 3/n, which is known as the rule of three.
-func TestProfileUpperBound(t *testing.T) {
-	require.Equal(t, "0.00 %, at most 0.30 % (0 of 1000 samples)", Profile{Samples: 1000}.String(), "the rule of three")
-}

@@ -2,18 +2,22 @@ package evidence
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
-	"gonum.org/v1/gonum/stat/distuv"
+	"github.com/samber/lo"
 
 	"observer-patch/test/bench/paired"
 	"observer-patch/test/framework/report"
 )
 
-// Throughput compares the producer throughput of patched and stock brokers.
+// Throughput compares what a producer gets from patched and from stock brokers.
 type Throughput struct {
-	Patch Patch `json:"patch"`
+	// Patches has an entry for each profile.
+	Patches []Patch `json:"patches"`
 	Origin
-	CPUs int `json:"cpus"`
+	CPUs     int      `json:"cpus"`
+	JVMFlags []string `json:"jvmFlags"`
 	// Restarts is how often the cluster was started. Each start yields one pair of measurements per result.
 	Restarts int                `json:"restarts"`
 	Results  []ThroughputResult `json:"results"`
@@ -22,25 +26,59 @@ type Throughput struct {
 // MinRestarts is the minimum [Throughput.Restarts] of a complete run. An interrupted run stores a partial result.
 const MinRestarts = 12
 
-// ThroughputResult is the comparison under one configuration of the cluster.
+// The targets, relative to stock brokers.
+const (
+	minThroughput = 0.98
+	maxLatency    = 1.03
+)
+
+// ThroughputCase is a configuration of the cluster.
+type ThroughputCase struct {
+	// Partitions is how many non-empty partitions each leader has. Three of them are written.
+	Partitions int  `json:"partitions"`
+	HasList    bool `json:"hasList"`
+}
+
+// ThroughputResult compares a pair of brokers with a pair of stock brokers.
 type ThroughputResult struct {
-	Name string `json:"name"`
-	// Ratio is the throughput of the patched brokers relative to the stock ones.
-	Ratio   paired.Ratio `json:"ratio"`
-	Profile Profile      `json:"profile"`
+	ThroughputCase
+	// Jars is a profile, or "stock" for the control.
+	Jars       string       `json:"jars"`
+	Throughput paired.Ratio `json:"throughput"`
+	Latency    paired.Ratio `json:"latency"`
 }
 
-// Profile counts the execution samples of Java Flight Recorder, in total and in patched lines.
-type Profile struct {
-	Samples int `json:"samples"`
-	Patched int `json:"patched"`
+// TargetVerdict says how a result relates to the targets.
+type TargetVerdict string
+
+// The verdicts. The control cannot meet or miss the targets, but shows whether the measurement can resolve them.
+const (
+	TargetMet          TargetVerdict = "met"
+	TargetMissed       TargetVerdict = "missed"
+	TargetInconclusive TargetVerdict = "inconclusive"
+	Control            TargetVerdict = "control"
+)
+
+func (r ThroughputResult) isControl() bool { return r.Jars == "stock" }
+
+func (r ThroughputResult) isWithinTargets() bool {
+	return r.Throughput.Low >= minThroughput && r.Latency.High <= maxLatency
 }
 
-// String returns the patch's share of the samples, and its 95 % Clopper-Pearson upper bound.
-func (p Profile) String() string {
-	share := float64(p.Patched) / float64(p.Samples)
-	bound := distuv.Beta{Alpha: float64(p.Patched + 1), Beta: float64(p.Samples - p.Patched)}.Quantile(0.95)
-	return fmt.Sprintf("%.2f %%, at most %.2f %% (%d of %d samples)", 100*share, 100*bound, p.Patched, p.Samples)
+// Verdict judges a result by its confidence intervals. It meets the targets only if its control does too.
+func (t Throughput) Verdict(r ThroughputResult) TargetVerdict {
+	isResolved := slices.ContainsFunc(t.Results, func(control ThroughputResult) bool {
+		return control.isControl() && control.ThroughputCase == r.ThroughputCase && control.isWithinTargets()
+	})
+	switch {
+	case r.isControl():
+		return Control
+	case r.Throughput.High < minThroughput || r.Latency.Low > maxLatency:
+		return TargetMissed
+	case r.isWithinTargets() && isResolved:
+		return TargetMet
+	}
+	return TargetInconclusive
 }
 
 // Name implements [Suite].
@@ -50,36 +88,44 @@ func (Throughput) Name() string { return "throughput" }
 func (Throughput) Title() string { return "Producer throughput" }
 
 // Measured implements [Suite].
-func (t Throughput) Measured() []Patch { return []Patch{t.Patch} }
+func (t Throughput) Measured() []Patch { return t.Patches }
 
 // Origins implements [Suite].
 func (t Throughput) Origins() []Origin { return []Origin{t.Origin} }
 
-// Problems implements [Suite]. It reports only an incomplete run, because no minimum throughput is required.
-func (t Throughput) Problems() []string {
+// Problems implements [Suite]. It reports an incomplete run, and each missed target.
+func (t Throughput) Problems() (problems []string) {
 	if len(t.Results) == 0 {
 		return []string{"nothing was compared"}
 	}
 	if t.Restarts < MinRestarts {
-		return []string{fmt.Sprintf("the run ended after %d of at least %d restarts", t.Restarts, MinRestarts)}
+		problems = append(problems, fmt.Sprintf("the run ended after %d of at least %d restarts", t.Restarts, MinRestarts))
 	}
-	return nil
+	for _, r := range t.Results {
+		if t.Verdict(r) == TargetMissed {
+			problems = append(problems, fmt.Sprintf("the %s profile missed a target with %d partitions, %s a list",
+				r.Jars, r.Partitions, lo.Ternary(r.HasList, "with", "without")))
+		}
+	}
+	return problems
 }
 
-const throughputMethod = `Measured on %s (commit %s) with Kafka %s and %d CPUs.
-Load alternates between three patched and three stock brokers of one cluster, over %d restarts. acks=all, 1,000-byte
-records, three partitions, replication factor 3.
+const throughputMethod = `Measured on %s (commit %s) with Kafka %s, %d CPUs and the JVM flags %s.
 
-Throughput captures every effect of the patch, but varies by a few percent between restarts. The profile gives the
-share of Java execution samples in added lines and their callees, and in changed lines. Few samples fall there, and
-garbage collection and native code are not sampled, so it does not establish the CPU overhead. Bounds are at 95%%
-confidence. The observer hosts no replica of the measured topics.`
+Four pairs of brokers take turns in one cluster, over %d restarts. Each pair is a leader and a follower, and gets
+1,000-byte records with acks=all in three partitions. Its other partitions have one record each. The throughput is that of
+bursts, and the latency is the median of single writes. A listed observer hosts no replica of these topics.
+
+The figures are relative to a pair of stock brokers, with their 95%% confidence intervals. The targets are at least %.2f
+for the throughput, and at most %.2f for the latency. A second pair of stock brokers is the control. A result is
+inconclusive if one of its intervals, or of the control's, includes a target's bound.`
 
 func (t Throughput) describe(page *report.Page) {
-	page.Textf(throughputMethod, t.Date, t.Commit, t.Patch.Release, t.CPUs, t.Restarts)
-	table := report.NewTable("cluster", "throughput, relative to stock", "samples in the patch")
+	page.Textf(throughputMethod, t.Date, t.Commit, lo.FirstOrEmpty(t.Patches).Release, t.CPUs,
+		"`"+strings.Join(t.JVMFlags, " ")+"`", t.Restarts, minThroughput, maxLatency)
+	table := report.NewTable("partitions", "observer list", "jars", "throughput", "latency", "targets")
 	for _, r := range t.Results {
-		table.Row(r.Name, r.Ratio, r.Profile)
+		table.Row(r.Partitions, lo.Ternary(r.HasList, "yes", "no"), r.Jars, r.Throughput, r.Latency, t.Verdict(r))
 	}
 	page.Table(table)
 	page.Textf("Runs differ from each other, so also see the %s.",

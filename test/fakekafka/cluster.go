@@ -71,6 +71,8 @@ type Spec struct {
 	WithoutHold []int32
 	// ClockAhead is how far the brokers' clocks are ahead of the caller's, for the expiry of a hold.
 	ClockAhead time.Duration
+	// MarkerClockAhead is how far the clocks that stamp transaction markers are ahead of the coordinators'.
+	MarkerClockAhead time.Duration
 }
 
 // Cluster is a simulated cluster. It implements kafka.Transport and is safe for concurrent use.

@@ -21,6 +21,8 @@ type ConsumerSpec struct {
 	ReadCommitted bool
 	// NoEpochs disables committing and validating leader epochs, as in clients that predate KIP-320.
 	NoEpochs bool
+	// CommitsOnlyRead omits the partitions from which the consumer has received no record, as librdkafka does.
+	CommitsOnlyRead bool
 	// ConsumerProtocol sets group.protocol to consumer (KIP-848), which needs Kafka 4.0.
 	ConsumerProtocol bool
 	// Near is a broker ID. The consumer uses that broker's metadata and network connectivity. The default is [Anywhere].
@@ -40,6 +42,7 @@ type Consumer struct {
 	generation int32
 	assigned   []TopicPartition
 	positions  map[TopicPartition]position
+	hasRead    map[TopicPartition]bool
 }
 
 // Consumed is a record that a consumer has received.
@@ -51,7 +54,7 @@ type Consumed struct {
 
 // NewConsumer returns a consumer that joins its group at its first poll.
 func (c *Cluster) NewConsumer(spec ConsumerSpec) *Consumer {
-	return &Consumer{cluster: c, spec: spec}
+	return &Consumer{cluster: c, spec: spec, hasRead: map[TopicPartition]bool{}}
 }
 
 // Poll sends a heartbeat, joins the group if necessary, and returns all records that are available.
@@ -93,7 +96,7 @@ func (m *Consumer) Commit() error {
 	}
 	var records []segment.Record
 	for _, name := range sortedPartitions(m.positions) {
-		if at := m.positions[name]; at.offset != none {
+		if at := m.positions[name]; at.offset != none && (m.hasRead[name] || !m.spec.CommitsOnlyRead) {
 			records = append(records, offsetRecord(g.name, name, at, m.cluster.now()))
 		}
 	}
@@ -118,6 +121,7 @@ func (m *Consumer) forget() {
 	m.member = ""
 	m.assigned = nil
 	m.positions = nil
+	clear(m.hasRead)
 }
 
 func (m *Consumer) coordinator() (leader, *group, *kerr.Error) {
@@ -212,6 +216,7 @@ func (m *Consumer) fetch(from leader) (records []Consumed) {
 		}
 	}
 	m.positions[from.name()] = at
+	m.hasRead[from.name()] = m.hasRead[from.name()] || len(records) > 0
 	return records
 }
 

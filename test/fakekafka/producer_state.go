@@ -133,7 +133,7 @@ func (l leader) appendMarker(of producer, m marker) *kerr.Error {
 		key[3] = 1
 	}
 	value := binary.BigEndian.AppendUint32(make([]byte, 2), uint32(m.coordinatorEpoch))
-	header := transactionalBatch(of, none, l.view.now())
+	header := transactionalBatch(of, none, l.view.now()+l.view.spec.MarkerClockAhead.Milliseconds())
 	header.Attributes |= controlBit
 	return l.append(header, segment.Record{Key: string(key), Value: string(value)})
 }

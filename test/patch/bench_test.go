@@ -4,16 +4,22 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/report"
 )
@@ -35,46 +41,105 @@ func pinned(group, artifact, version, sha256 string, size int64) versions.Locked
 	}
 }
 
-// BenchmarkObserverCheck runs JMH once, and prints its results.
-func BenchmarkObserverCheck(t *testing.B) {
+// jmhResult is one result in JMH's output. Times are in nanoseconds.
+type jmhResult struct {
+	Benchmark        string
+	Params           map[string]string
+	PrimaryMetric    struct{ Score, ScoreError float64 }
+	SecondaryMetrics map[string]struct{ Score float64 }
+}
+
+// newJMHHarness compiles a class in testdata/java/bench against the full profile.
+func newJMHHarness(t *testing.B, class string) *harness {
 	h := newCoreHarness(t, brokerVersion)
 	for _, a := range maventest.Fetch(t.Context(), t, jmh) {
 		h.classPath = append(h.classPath, a.Path)
 	}
 	classes := t.TempDir()
-	resultFile := filepath.Join(h.dir, "jmh.json")
 	h.classPath = append(h.classPath, classes)
-	run := func(tool string, args ...string) {
-		args = append([]string{"-cp", h.path()}, args...)
-		out, err := exec.CommandContext(t.Context(), h.jdk.Tool(tool), args...).CombinedOutput()
-		require.NoError(t, err, "%s", out)
-	}
-	run("javac", "-processor", "org.openjdk.jmh.generators.BenchmarkProcessor", "-d", classes,
-		"testdata/java/bench/ObserverCheck.java")
-	run("java", "org.openjdk.jmh.Main", "-foe", "true", "-rf", "json", "-rff", resultFile)
+	h.runTool(t, "javac", "-processor", "org.openjdk.jmh.generators.BenchmarkProcessor", "-d", classes,
+		"testdata/java/bench/"+class+".java")
+	return h
+}
 
-	var results []struct {
-		Benchmark     string
-		Params        struct{ Overrides string }
-		PrimaryMetric struct{ Score, ScoreError float64 }
-	}
-	text, err := os.ReadFile(resultFile)
+// runTool runs a tool of the JDK on the class path.
+func (h *harness) runTool(t *testing.B, tool string, args ...string) {
+	args = append([]string{"-cp", h.path()}, args...)
+	out, err := exec.CommandContext(t.Context(), h.jdk.Tool(tool), args...).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+}
+
+func (h *harness) runJMH(t *testing.B, args ...string) (results []jmhResult) {
+	file := filepath.Join(t.TempDir(), "jmh.json")
+	h.runTool(t, "java", append([]string{"org.openjdk.jmh.Main", "-foe", "true", "-rf", "json", "-rff", file}, args...)...)
+	text, err := os.ReadFile(file)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &results))
+	return results
+}
+
+// bounded formats a measurement, and says if it is above its bound.
+func bounded(format string, value, bound float64) string {
+	if value > bound {
+		format += ", MISSED"
+	}
+	return fmt.Sprintf(format, value)
+}
+
+// BenchmarkObserverCheck runs JMH once, and prints its results.
+func BenchmarkObserverCheck(t *testing.B) {
+	results := newJMHHarness(t, "ObserverCheck").runJMH(t)
 	require.Len(t, results, 15)
-	table := report.NewTable("check (JMH)", "topics with an override", "time; the bound is 50 ns",
+	table := report.NewTable("check (JMH)", "topics with an override", "time; the bound is 50 ns", "error",
 		"relative to no override; the bound is 2")
 	baseline := map[string]float64{}
 	for _, r := range results {
-		name := strings.TrimPrefix(r.Benchmark, "bench.ObserverCheck.")
+		name, overrides := strings.TrimPrefix(r.Benchmark, "bench.ObserverCheck."), r.Params["overrides"]
 		nanos := r.PrimaryMetric.Score
-		if r.Params.Overrides == "0" {
+		if overrides == "0" {
 			baseline[name] = nanos
 		}
-		table.Row(name, r.Params.Overrides, fmt.Sprintf("%.1f ± %.1f ns", nanos, r.PrimaryMetric.ScoreError),
-			fmt.Sprintf("%.2f", nanos/baseline[name]))
+		table.Row(name, overrides, bounded("%.1f ns", nanos, 50), fmt.Sprintf("%.1f ns", r.PrimaryMetric.ScoreError),
+			bounded("%.2f", nanos/baseline[name], 2))
 	}
 	fmt.Print(table)
+}
+
+// BenchmarkIdleFetch prints what a follower's fetch of an idle partition costs on stock jars and in the full profile,
+// and whether it takes the lock of any class of the patch.
+func BenchmarkIdleFetch(t *testing.B) {
+	patched := newJMHHarness(t, "IdleFetch")
+	jars := framework.Patched(t, brokerVersion).PatchedJars()
+	stock := *patched
+	stock.classPath = lo.Without(patched.classPath, jars...)
+
+	allocated := func(r jmhResult) float64 { return math.Round(r.SecondaryMetrics["gc.alloc.rate.norm"].Score) }
+	table := report.NewTable("fetch of an idle partition (JMH)", "time", "allocation; the bound is that of stock jars")
+	baseline := stock.runJMH(t, "-prof", "gc", "-p", "hasList=false")[0]
+	row := func(name string, r jmhResult) {
+		table.Row(name, fmt.Sprintf("%.0f ± %.0f ns", r.PrimaryMetric.Score, r.PrimaryMetric.ScoreError),
+			bounded("%.0f bytes", allocated(r), allocated(baseline)))
+	}
+	row("stock", baseline)
+	for _, r := range patched.runJMH(t, "-prof", "gc") {
+		row(map[string]string{"false": "full, without a list", "true": "full, with a list"}[r.Params["hasList"]], r)
+	}
+	fmt.Print(table)
+
+	answer := filepath.Join(t.TempDir(), "waits")
+	var classes []string
+	plan, _ := planOf(t, brokerVersion)
+	for _, f := range plan.Tree.Files {
+		if path.Base(path.Dir(f.Path)) == "observer" {
+			classes = append(classes, strings.TrimSuffix(path.Base(f.Path), ".java"))
+		}
+	}
+	require.NotEmpty(t, classes)
+	patched.runTool(t, "java", append([]string{"bench.IdleFetch", answer}, classes...)...)
+	waits, err := strconv.ParseBool(clitest.ReadFile(t, answer))
+	require.NoError(t, err)
+	fmt.Println(lo.Ternary(waits, "MISSED: the fetch waits for", "The fetch waits for none of"),
+		"the locks of the patch's", len(classes), "classes.")
 }
 
 // BenchmarkFencing fences a broker that is in 100,000 ISRs, on the stock and on the patched controller, and prints what
@@ -109,7 +174,7 @@ func BenchmarkFencing(t *testing.B) {
 	table := report.NewTable("fencing a broker in 100,000 ISRs", "stock", "patched", "ratio; the bound is 1.3")
 	row := func(name, unit string, before, after float64) {
 		table.Row(name, fmt.Sprintf("%.0f %s", before/1e6, unit), fmt.Sprintf("%.0f %s", after/1e6, unit),
-			fmt.Sprintf("%.2f", after/before))
+			bounded("%.2f", after/before, 1.3))
 	}
 	row("CPU", "ms", before.CPUNanos, after.CPUNanos)
 	row("allocation", "MB", before.Bytes, after.Bytes)

@@ -166,7 +166,7 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 		return withDistributionRemedy(err)
 	}
 	if errors.Is(err, operate.ErrISRTimeout) && file != nil {
-		printPartialEffect(ctx, env, &o.connection, client, c)
+		printCurrentAvailability(ctx, env, &o.connection, client)
 		return fmt.Errorf("%w. Either a replica is behind, which %s shows, or a broker or a controller has an old file",
 			err, o.quote(advice.Lag))
 	}
@@ -193,6 +193,10 @@ func printPartialEffect(ctx context.Context, env *Env, conn *connection, client 
 	limited, cancel := context.WithTimeout(ctx, 2*operate.ApplyTime)
 	defer cancel()
 	_ = operate.Wait(limited, client, c, func(int) {})
+	printCurrentAvailability(ctx, env, conn, client)
+}
+
+func printCurrentAvailability(ctx context.Context, env *Env, conn *connection, client *kafka.Client) {
 	if a, err := operate.AvailabilityAfterChange(ctx, client); err == nil {
 		printAvailability(env, conn, a)
 	}

@@ -145,14 +145,21 @@ func (s *recoveryScreen) printHold(event recovery.Event) {
 	case recovery.StillHeld:
 		s.printStep(false, "hold", "consumers and transactions wait for up to %.0f minutes, and then continue without "+
 			"their repairs. Run the command again before that", kafka.HoldDuration.Minutes())
-	case failover.MembersAbsent:
-		if len(e.Groups) > 0 {
-			s.printStep(false, "groups", "no members were seen to rejoin, so these groups may read new records twice: %s. "+
-				"If one has ever had members, it accepts no commits until one has joined, for at most %.0f minutes",
-				textutil.Sanitize(textutil.JoinAnd(e.Groups)), (kafka.HoldDuration + kafka.EvictionExtra).Minutes())
+	case failover.GroupsAtRisk:
+		if len(e.Absent) > 0 {
+			s.printStep(false, "groups", "no members were seen to rejoin, so these groups may read new records twice, or "+
+				"skip those of a topic in which they have no commit: %s. For up to %.0f minutes, resetting their offsets "+
+				"needs client.id=%s", textutil.Sanitize(textutil.JoinAnd(e.Absent)),
+				(kafka.HoldDuration + kafka.EvictionExtra).Minutes(), kafka.ExemptClientID)
+		}
+		if len(e.MaySkip) > 0 {
+			s.printStep(false, "groups", "these %s: %s", skipRisk, textutil.Sanitize(textutil.JoinAnd(e.MaySkip)))
 		}
 	}
 }
+
+// skipRisk explains [group.Group.MaySkip].
+const skipRisk = "groups may skip new records, because they use assign(), have no commit, or are rebalancing"
 
 // printf prints a line.
 func (s *recoveryScreen) printf(format string, args ...any) {
@@ -271,13 +278,45 @@ func (s *recoveryScreen) printClientPlan(p failover.Proposal) {
 	}
 
 	if p.Elections > 0 && p.HasGroups {
-		s.printf("Reads resume after groups beyond the new log end are rewound. In a partition where none of its " +
-			"commits has survived, a group is not rewound, and may skip records.")
+		s.printf("Reads resume after groups beyond the new log end are rewound. A group that is too new for the " +
+			"surviving brokers to know it may skip records.")
+		s.printGroupsPreview(p.Groups)
 	}
-	s.printOffsets("These groups rejoin if they are running. Unless they commit again, they resume from", p.Groups)
 	if p.Elections > 0 && p.HasTransactions {
 		s.printf("Affected transactional producers are fenced, and their open transactions aborted.")
 	}
+}
+
+func (s *recoveryScreen) printGroupsPreview(p failover.GroupsPreview) {
+	switch {
+	case p.Err != nil && s.dryRun:
+		s.printStep(false, "groups", "%s", p.Err)
+	case p.Err != nil:
+		s.printf("The groups could not be previewed in time; --dry-run waits for that.")
+	case s.dryRun:
+		s.printOffsets("These groups rejoin if they are running. Unless they commit again, they resume from", p.Offsets)
+	}
+	if retained := describeRetained(p.Offsets); retained != "" {
+		s.printf("These %s: %s.", retainedRisk, retained)
+	}
+	if len(p.MaySkip) > 0 {
+		s.printf("These %s: %s.", skipRisk, textutil.Sanitize(textutil.JoinAnd(p.MaySkip)))
+	}
+}
+
+// retainedRisk explains [group.Change.Retained].
+const retainedRisk = "groups start at the beginning of partitions in which they have no commit, and receive old " +
+	"records even with auto.offset.reset=latest"
+
+// describeRetained lists the groups that receive old records, with the numbers of records. It returns "" for none.
+func describeRetained(changes []group.Change) string {
+	var groups []string
+	for _, own := range lo.PartitionBy(changes, func(c group.Change) string { return c.Group }) {
+		if records := lo.SumBy(own, func(c group.Change) int64 { return c.Retained }); records > 0 {
+			groups = append(groups, fmt.Sprintf("%s (%s)", own[0].Group, textutil.Count(records, "record")))
+		}
+	}
+	return textutil.Sanitize(strings.Join(groups, ", "))
 }
 
 func (s *recoveryScreen) printResumeOffsets(resume state.Offsets) {
@@ -352,7 +391,10 @@ func (s *recoveryScreen) printGroups(r recovery.GroupsRepaired) {
 			textutil.Count(r.Unavailable, "partition"), group.OffsetsTopic)
 	}
 	if len(r.Changes)+r.Members+r.Unavailable > 0 {
-		s.printStep(r.IsComplete() && !s.unheld, "groups", "%s", text)
+		s.printStep(r.IsComplete() && !s.unheld && len(group.MaySkip(r.Groups)) == 0, "groups", "%s", text)
+	}
+	if retained := describeRetained(r.Changes); retained != "" {
+		s.printStep(false, "groups", "these %s: %s", retainedRisk, retained)
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(r.Failed)) {
@@ -363,10 +405,14 @@ func (s *recoveryScreen) printGroups(r recovery.GroupsRepaired) {
 	}
 }
 
+func countTransactions(open []txn.Open) int {
+	return txn.Count(lo.Map(open, func(o txn.Open, _ int) txn.Transaction { return o.Transaction }))
+}
+
 func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 	outcomes := map[txn.Outcome]int{}
 	for outcome, all := range lo.GroupBy(e.Transactions, func(o txn.Open) txn.Outcome { return o.Outcome }) {
-		outcomes[outcome] = txn.Count(lo.Map(all, func(o txn.Open, _ int) txn.Transaction { return o.Transaction }))
+		outcomes[outcome] = countTransactions(all)
 	}
 
 	var parts []string
@@ -378,10 +424,17 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 
 	add(outcomes[txn.Committed] > 0, "%d committed, as the coordinator had decided", outcomes[txn.Committed])
 	add(outcomes[txn.Aborted] > 0, "%d aborted, as the coordinator had decided", outcomes[txn.Aborted])
-	add(outcomes[txn.Unknown] > 0, "%d aborted, because the outcome is unknown", outcomes[txn.Unknown])
 	add(e.Left, "not all can be repaired until all partitions accept writes")
 	if len(parts) > 0 {
-		s.printStep(!e.Left && !s.unheld, "transactions", "%s", strings.Join(parts, "; "))
+		s.printStep(!e.Left && !s.unheld && len(e.MayBeTorn) == 0, "transactions", "%s", strings.Join(parts, "; "))
+	}
+	if len(e.MayBeTorn) > 0 {
+		producers := lo.Map(e.MayBeTorn, func(o txn.Open, _ int) string {
+			return cmp.Or(o.TransactionalID, fmt.Sprint("producer ", o.ProducerID))
+		})
+		s.printStep(false, "transactions", "%d aborted, because the outcome is unknown, but may be visible in other "+
+			"partitions; check those of %s", countTransactions(e.MayBeTorn),
+			textutil.Sanitize(textutil.JoinAnd(lo.Uniq(producers))))
 	}
 	for _, t := range e.Published {
 		s.printStep(false, "transactions", "check offsets %d to %d of %s: producer %d has committed records that should "+

@@ -200,7 +200,7 @@ func printReportTables(env *Env, r *state.Report, verbose bool) (err error) {
 
 // actionTexts maps each action to its instruction, which is followed by the affected topics or applications.
 var actionTexts = map[state.ActionKind]string{
-	state.ResetStreams:   "reset Kafka Streams:",
+	state.ResetStreams:   "reset Kafka Streams, with client.id=" + kafka.ExemptClientID + ":",
 	state.RestartConnect: "restart all Connect workers that use",
 	state.CheckSchemas:   "restart the schema registry, check its IDs in",
 	state.RestartCaches:  "restart readers that cache",

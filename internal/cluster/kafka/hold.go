@@ -17,6 +17,8 @@ const (
 	HoldDuration = 2 * time.Minute
 	// EvictionExtra is how long [EvictedGroups] outlast the rest of a hold. Brokers use the same value.
 	EvictionExtra = 8 * time.Minute
+	// ExemptClientID is the client.id with which any client passes a hold; see ObserverIsolation.isObserverctl.
+	ExemptClientID = "observer-patch"
 
 	holdNote      = "hold"
 	holdExpiryKey = NotePrefix + holdNote + ".expiry"
@@ -43,9 +45,12 @@ const (
 	// EvictedGroups accept no commit from outside the group until a member has joined. Unlike the other lists, this one
 	// makes no client wait, and lasts [EvictionExtra] longer.
 	EvictedGroups HoldKind = "evicted"
+	// RunningRepairs means nothing to brokers. It keeps the hold stored and renewed while the other lists are empty, so
+	// that a run can tell whether it has been in force throughout.
+	RunningRepairs HoldKind = "repairs"
 )
 
-var holdKinds = []HoldKind{HeldPartitions, HeldTransactionalIDs, HeldMarkers, HeldGroups, EvictedGroups}
+var holdKinds = []HoldKind{HeldPartitions, HeldTransactionalIDs, HeldMarkers, HeldGroups, EvictedGroups, RunningRepairs}
 
 // Hold lists the clients that brokers keep waiting during a repair. This tool's own requests are exempt. It is stored
 // in the cluster's dynamic configuration, with the CRC-32 of each name; see ObserverHold.java.

@@ -85,7 +85,7 @@ func (s Settings) fromProperties(props auth.Properties, warn func(string)) ([]kg
 		}
 	}
 
-	id := cmp.Or(props.Get("client.id"), "observer-patch")
+	id := cmp.Or(props.Get("client.id"), ExemptClientID)
 	opts := []kgo.Opt{kgo.SeedBrokers(servers...), kgo.ClientID(id), kgo.RequestTimeoutOverhead(s.Timeouts.request())}
 	security, err := props.Options(warn)
 	if err != nil {

@@ -52,6 +52,8 @@ type StillHeld struct{}
 type TransactionsEnded struct {
 	// Transactions are the hanging transactions that the run has ended.
 	Transactions []txn.Open `json:"transactions,omitempty"`
+	// MayBeTorn are the transactions that are aborted although their outcome is unknown; see [txn.Open.MayBeTorn].
+	MayBeTorn []txn.Open `json:"possiblyTornTransactions,omitempty"`
 	// Published are the transactions that should have been aborted, but that their producer's next commit made visible
 	// first, for example while the run was interrupted.
 	Published []txn.Published `json:"publishedTransactions,omitempty"`

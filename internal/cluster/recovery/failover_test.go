@@ -199,13 +199,11 @@ func TestTheCoordinatorsDecisionCounts(t *testing.T) {
 		// outcomes holds the function that ends each of the three transactions.
 		outcomes [3]func(*fakekafka.Producer) error
 		visible  bool
-		// rapid omits the pauses between transactions. If the transactions share a producer epoch, only timestamps can
-		// distinguish them. The failover then cannot determine the outcome and aborts the transaction, and the salvage
-		// exports its record.
+		// rapid omits the pauses between transactions, so that all happen within the possible difference of the clocks.
 		rapid bool
 	}{
 		{name: "committed", lagging: []string{orders}, outcomes: [...]end{abort, commit, abort}, visible: true},
-		{name: "rapid", lagging: []string{orders}, outcomes: [...]end{abort, commit, abort}, rapid: true},
+		{name: "rapid", lagging: []string{orders}, outcomes: [...]end{abort, commit, abort}, visible: true, rapid: true},
 		{name: "aborted", lagging: []string{orders}, outcomes: [...]end{commit, abort, commit}},
 		{name: "the decision is lost too", lagging: both, outcomes: [...]end{commit, commit, commit}},
 	}
@@ -231,7 +229,7 @@ func TestTheCoordinatorsDecisionCounts(t *testing.T) {
 					c.run(toWest(fenced))
 					time.Sleep(2 * time.Minute) // transaction.timeout.ms
 					c.write(1)
-					assert.Equal(c.t, test.visible || test.rapid && v2, containsRecord(c.committed(), records[1]))
+					assert.Equal(c.t, test.visible, containsRecord(c.committed(), records[1]))
 
 					c.Heal()
 					c.run(salvageAll)

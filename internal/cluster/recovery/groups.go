@@ -19,20 +19,16 @@ func (r *Run) Rewind(ctx context.Context, repair group.Repair, groups []group.Gr
 	outcome := GroupsRepaired{Failed: map[string]string{}, Unavailable: lo.CountBy(repair.Partitions(), rejectsWrites)}
 
 	if len(due) > 0 {
-		r.Store.EditHold(func(h kafka.Hold) {
-			h.Add(kafka.HeldGroups, group.Names(due)...)
-			h.Add(kafka.EvictedGroups, lo.FilterMap(due, func(g group.Group, _ int) (string, bool) {
-				return g.Name, g.MayCommitLate()
-			})...)
-		})
+		r.Admission.HoldGroups(due)
 		if err := r.Store.Save(ctx); err != nil {
 			return outcome, err
 		}
 	}
 
 	// A late rewind needs the operator's consent, so stop if the hold has expired since the plan was made.
-	wasHeld := len(r.State.Rewinds.Held) > 0
-	if r.CheckHold(); wasHeld && len(r.State.Rewinds.Held) == 0 {
+	wasPlanned := r.Admission.HasPlanned()
+	r.NoticeExpiry()
+	if wasPlanned && !r.Admission.HasPlanned() {
 		return outcome, nil
 	}
 	due, err := repair.Apply(ctx, due)
@@ -51,7 +47,7 @@ func (r *Run) Rewind(ctx context.Context, repair group.Repair, groups []group.Gr
 		}
 	}
 
-	r.CheckHold()
+	r.NoticeExpiry()
 	r.Store.Findings.SkippedGroups = lo.Union(r.Store.Findings.SkippedGroups, r.SkipGroups)
 	r.result.Groups = append(r.result.Groups, outcome.Changes...)
 	r.result.FailedGroups = lo.Assign(r.result.FailedGroups, outcome.Failed)

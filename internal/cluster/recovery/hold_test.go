@@ -223,7 +223,7 @@ func TestAGroupReadsEachNewRecordOnce(t *testing.T) {
 
 				require.NotEmpty(c.t, written)
 				assert.Equal(c.t, written, append(read, recordsOf(consumer.Poll())...))
-				assert.Equal(c.t, test.wantNamed, len(result.AbsentGroups) > 0)
+				assert.Equal(c.t, test.wantNamed, len(result.AbsentGroups)+len(result.UnprotectedGroups) > 0)
 				assert.Empty(c.t, c.snapshot().Observers.NoteConfigs("hold"))
 			})
 		})
@@ -475,7 +475,9 @@ func TestAGroupThatLooksEmptyRejectsLateCommitsForTenMinutes(t *testing.T) {
 		c.loseEastWith(3)
 		c.killAfterElections()
 
-		assert.Equal(c.t, []string{"assigned", "billing"}, c.run(toWest(fenced)).AbsentGroups)
+		result := c.run(toWest(fenced))
+		assert.Equal(c.t, []string{"billing"}, result.AbsentGroups)
+		assert.Equal(c.t, []string{"assigned"}, result.UnprotectedGroups)
 		assert.NoError(c.t, c.CommitOffset("assigned", orders, 0, 5, -1), "a group that has never had members")
 
 		time.Sleep(9 * time.Minute)

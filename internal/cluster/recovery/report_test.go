@@ -128,7 +128,7 @@ func TestReadersThatRememberLostRecordsMustRestart(t *testing.T) {
 func TestATransactionThatIsAbortedInDoubtIsKept(t *testing.T) {
 	withSites(t, func(c *sites) {
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
-		c.publish(producer, "within the same second")
+		c.lagOn(fakekafka.TransactionsTopic)
 		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "committed"}))
 		c.failOverLosing(func() { require.NoError(c.t, producer.Commit()) }, orders)
 

@@ -3,7 +3,13 @@
 // closes the recovery. docs/maintain/recovery.md explains the design.
 //
 // A run is one execution of a command. Each run stores its plan in the cluster's dynamic configuration before it acts,
-// so the next run can finish one that was killed at any point.
+// so the next run can finish one that was killed at any point. Both commands use a [Run] in the same way:
+//
+//  1. [Open] loads what earlier runs have stored, and drops the elections that they have planned but not made.
+//  2. The command makes its plan, which changes nothing in the cluster.
+//  3. [Run.Approve] asks the operator, and runs the steps while it renews the hold. The steps repair the applications
+//     with [Run.Rewind], [Run.Examine] and [Run.ConcludeTransactions].
+//  4. [Run.Conclude] stores the work that remains, or closes the recovery.
 //
 // The "winner" of an election is the replica that becomes the leader. "Lost records" are records that a partition's
 // leader lacks. A replica that contains lost records has "diverged", and these records are its "tail". Before a broker
@@ -80,8 +86,9 @@ type Run struct {
 	// Snapshot is the latest snapshot that the run has taken; see [Run.Use].
 	Snapshot *kafka.Snapshot
 	Store    *state.Store
-	// State is a shortcut for Store.State.
-	State *state.State
+	// State and Admission are shortcuts for Store.State and its field.
+	State     *state.State
+	Admission *state.Admission
 	// Dir is the export directory.
 	Dir string
 
@@ -107,11 +114,11 @@ func Open(
 	}
 
 	r := &Run{Options: o, Client: client, Operator: operator, Snapshot: s, Store: store, State: store.State}
-	r.result = result
+	r.Admission, r.result = &r.State.Admission, result
 	r.Dir = cmp.Or(o.ExportDir, export.NewDirName())
 	r.SkipGroups = lo.Union(o.SkipGroups, lo.FromPtr(r.State.Running).SkipGroups)
 	r.forgetUnelected(ctx)
-	r.CheckHold()
+	r.NoticeExpiry()
 	return r, nil
 }
 
@@ -121,10 +128,10 @@ func (r *Run) Use(s *kafka.Snapshot) {
 	r.Store.AddTopics(s)
 }
 
-// CheckHold notices if the hold has expired while repairs depended on it. The rewinds are then late.
-func (r *Run) CheckHold() {
-	if r.Store.HoldExpired() && len(r.State.Rewinds.Held) > 0 {
-		r.State.Rewinds.Postpone()
+// NoticeExpiry records and reports if the hold has expired while repairs depended on it; see
+// [state.Admission.NoticeExpiry].
+func (r *Run) NoticeExpiry() {
+	if r.Admission.NoticeExpiry() {
 		r.Store.Findings.HoldExpired = true
 		if r.State.Running != nil {
 			r.State.Running.HoldExpired = true
@@ -150,7 +157,7 @@ func (r *Run) Approve(ctx context.Context, proposal Event, plan operate.Plan) er
 	runner.DryRun = r.DryRun
 	defer r.Store.KeepHold(ctx)()
 	_, err := runner.Run(ctx, r.Client, r.Snapshot, &plan)
-	if err != nil && runner.Confirmed && r.Store.Hold().BlocksClients() {
+	if err != nil && runner.Confirmed && r.Admission.Hold().BlocksClients() {
 		r.Operator.Notify(StillHeld{})
 	}
 	return err
@@ -217,25 +224,34 @@ func Follows(inspected *kafka.Snapshot, p health.Partition, broker int32) bool {
 	return !p.IsOffline(broker) && !p.Snapshot.Broker(broker).Unresponsive && !diverged
 }
 
-// forgetUnelected cancels the rewinds for the elections that an interrupted run has planned, but has not made. Such a
-// partition still has no leader, or an old broker was the first to lead it, or it has records that the winner lacked.
+// forgetUnelected cancels the rewinds for the elections that an interrupted run has planned, but has not made.
 func (r *Run) forgetUnelected(ctx context.Context) {
-	r.State.Rewinds.Held.DeleteFunc(func(id kafka.PartitionID, offset int64) (unelected bool) {
-		epoch, _ := r.State.Epochs.Get(id)
+	r.Admission.CancelElections(func(id kafka.PartitionID, offset int64) bool {
 		truncatedAt, _ := r.State.TruncationOffsets.Get(id)
-		switch p := r.Snapshot.Partition(id.Topic, id.Partition); {
-		case p == nil || offset != truncatedAt || r.State.Rewinds.Reelected:
-		case !p.HadLeaderSince(int32(epoch)):
-			unelected = p.Leader == kafka.None || slices.Contains(r.State.Brokers, p.Leader)
-		case r.Snapshot.LeaderOf(id) != kafka.None:
-			end, err := r.Client.LeaderEpochEnd(ctx, p.Leader, id, int32(epoch))
-			unelected = err == nil && end > truncatedAt
+		if offset != truncatedAt || !r.isUnelected(ctx, id, truncatedAt) {
+			return false
 		}
-		if unelected {
-			r.State.Unelected.Set(id, state.MaxOffset)
-		}
-		return unelected
+		r.State.Unelected.Set(id, state.MaxOffset)
+		return true
 	})
+}
+
+// isUnelected reports whether the planned winner of a partition, whose log ended at the given offset, has never led it.
+// Such a partition still has no leader, or an old broker was the first to lead it, or it has records that the winner
+// lacked.
+func (r *Run) isUnelected(ctx context.Context, id kafka.PartitionID, winnersEnd int64) bool {
+	epoch, _ := r.State.Epochs.Get(id)
+	p := r.Snapshot.Partition(id.Topic, id.Partition)
+	switch {
+	case p == nil:
+		return false
+	case !p.HadLeaderSince(int32(epoch)):
+		return p.Leader == kafka.None || slices.Contains(r.State.Brokers, p.Leader)
+	case r.Snapshot.LeaderOf(id) == kafka.None:
+		return false
+	}
+	end, err := r.Client.LeaderEpochEnd(ctx, p.Leader, id, int32(epoch))
+	return err == nil && end > winnersEnd
 }
 
 // Permissions returns the ACL permissions that a failover or a salvage with these options needs.

@@ -55,10 +55,7 @@ func (r *Run) Examine(ctx context.Context, search txn.Search, unlisted []int32) 
 	if err != nil {
 		return nil, producers, err
 	}
-	r.Store.EditHold(func(h kafka.Hold) {
-		unheld := func(p txn.Producer, _ int) bool { return !h.HasPartition(p.PartitionID) }
-		h.Add(kafka.HeldTransactionalIDs, txn.IDs(lo.Filter(producers.Pending, unheld))...)
-	})
+	r.Admission.HoldProducers(producers.Pending)
 	return open, producers, r.Store.Save(ctx)
 }
 
@@ -97,6 +94,7 @@ func (r *Run) ConcludeTransactions(
 	pending := &r.State.Transactions
 	done := TransactionsEnded{
 		Transactions: slices.DeleteFunc(ended.Transactions, txn.Open.IsEmpty),
+		MayBeTorn:    lo.Filter(open, func(o txn.Open, _ int) bool { return o.MayBeTorn() }),
 		Fenced:       txn.IDs(producers.Fenced),
 		Denied:       txn.IDs(producers.Denied),
 	}

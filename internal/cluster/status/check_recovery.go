@@ -34,10 +34,10 @@ func checkCommitsRejected(f *facts) *Finding {
 	}
 
 	remaining := expiry.Add(kafka.EvictionExtra).Sub(f.snapshot.BrokerTime())
-	finding := &Finding{Summary: "offsets of repaired groups cannot be reset yet"}
+	finding := &Finding{Summary: "repaired groups accept commits only from members"}
 	return finding.explain("For another %.0f s, brokers reject the commits of %s until a member has joined, so that a "+
-		"former member cannot undo the repair. That includes kafka-consumer-groups.sh --reset-offsets.",
-		remaining.Seconds(), textutil.Count(groups, "repaired group"))
+		"former member cannot undo the repair. To reset offsets anyway, give Kafka's tool the setting client.id=%s.",
+		remaining.Seconds(), textutil.Count(groups, "repaired group"), kafka.ExemptClientID)
 }
 
 func checkRecoveryOpen(f *facts) *Finding {

@@ -15,8 +15,14 @@ const (
 	steady = "steady"
 	// slow is like steady, but the test makes it keep a transaction open across the fault.
 	slow = "slow"
+	// every10ms and every100ms write transfers to the fast topics with these pauses, and abort every fifth. They run only
+	// while the file "fast" exists.
+	every10ms  = "every10ms"
+	every100ms = "every100ms"
 	// reader consumes all data topics.
 	reader = "reader"
+	// shared is a group of two members, which also consume the quiet topics.
+	shared = "shared"
 	// replaced is a reader that dies with east. Its replacement starts during the outage.
 	replaced = "replaced"
 	// busy consumes the orders, and can be made to process one batch throughout a failover. With aiokafka, this also
@@ -58,7 +64,8 @@ func applicationsFor(version string) applications {
 	if version >= "4.2" {
 		add("java1071", processor) // the streams group protocol of KIP-1071
 	}
-	add("librdkafka", steady, slow, reader, replaced)
+	add("librdkafka", steady, slow, every100ms, reader, shared, replaced) // it uses transaction version 1
+	all = append(all, newApplication("librdkafka", every10ms, lost))
 	add("aiokafka", steady, slow, reader, busy)
 	add("sarama", steady, slow, reader)
 	add("franz", steady, slow, reader)
@@ -79,10 +86,10 @@ func newApplication(client, role string, coordinator int32) application {
 	}
 }
 
-// topics returns the topics that the application consumes.
+// topics returns the busy topics that the application consumes.
 func (a application) topics() []string {
 	switch a.role {
-	case reader, replaced:
+	case reader, shared, replaced:
 		return dataTopics
 	case busy, processor:
 		return []string{orders}
@@ -93,6 +100,10 @@ func (a application) topics() []string {
 
 func (all applications) withRole(roles ...string) applications {
 	return lo.Filter(all, func(a application, _ int) bool { return slices.Contains(roles, a.role) })
+}
+
+func (all applications) withoutRole(roles ...string) applications {
+	return lo.Without(all, all.withRole(roles...)...)
 }
 
 func (all applications) withClient(clients ...string) applications {

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -8,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
@@ -23,6 +25,12 @@ const (
 	orders  = "orders"
 	debits  = "debits"
 	credits = "credits"
+
+	fastDebits  = "fast-debits"
+	fastCredits = "fast-credits"
+	// The quiet topics get new records only after each election. One has older records, and the other is empty at first.
+	quiet = "quiet"
+	empty = "empty"
 
 	offsetsTopic = "__consumer_offsets"
 	stateTopic   = "__transaction_state"
@@ -42,9 +50,11 @@ var (
 	west = []int32{3, 4}
 
 	dataTopics     = []string{orders, debits, credits}
-	laggingTopics  = []string{orders, credits}
+	quietTopics    = []string{quiet, empty}
+	userTopics     = slices.Concat(dataTopics, quietTopics, []string{fastDebits, fastCredits})
+	laggingTopics  = []string{orders, credits, fastCredits}
 	internalTopics = []string{offsetsTopic, stateTopic}
-	allTopics      = slices.Concat(dataTopics, internalTopics)
+	allTopics      = slices.Concat(userTopics, internalTopics)
 )
 
 // ledger is a cluster with its applications. The observers and the controller are in west.
@@ -89,13 +99,24 @@ func startCluster(t *testing.T, mode versions.Mode) *ledger {
 	for _, topic := range internalTopics {
 		l.CreatePartitions(topic, [][]int32{lost: {1, 2, 3, 4}, surviving: {3, 4, 1, 2}}, "cleanup.policy=compact")
 	}
-	for _, topic := range dataTopics {
+	for _, topic := range userTopics {
 		l.Create(topic, []int32{1, 2, 3, 4})
 	}
+	l.writeTo(east[0], quiet)
 	l.pinCoordinators()
 	l.fillerEnd = l.FillTransactionLog(1, fillerBytes)[lost]
 	l.ExhaustQuota(west...)
 	return l
+}
+
+// writeTo writes one record to each topic.
+func (l *ledger) writeTo(bootstrap int32, topics ...string) {
+	client := l.Client(kgo.SeedBrokers(l.Cluster.Node(bootstrap).Addr()))
+	defer client.Close()
+	for _, topic := range topics {
+		record := &kgo.Record{Topic: topic, Value: fmt.Appendf(nil, "%s:%d", topic, time.Now().UnixMilli())}
+		require.NoError(l, client.ProduceSync(l.Context(), record).FirstErr())
+	}
 }
 
 func (l *ledger) usesZooKeeper() bool { return l.Cluster.Spec.Mode == versions.ZK }

@@ -39,6 +39,7 @@ type position struct {
 const (
 	acknowledged = "acknowledged" // VALUE
 	committed    = "committed"    // VALUE
+	canceled     = "canceled"     // VALUE; the producer is about to abort
 	consumed     = "consumed"     // TOPIC OFFSET VALUE
 	waiting      = "waiting"      // VALUE; the application has reached a closed gate
 	released     = "released"     // VALUE; the gate has opened

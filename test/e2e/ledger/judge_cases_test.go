@@ -34,6 +34,18 @@ func TestJudge(t *testing.T) {
 		{name: "answered before the failover", role: slow, history: "60 a committed a:50;", final: []record{debit}},
 		{name: "answered late", role: slow, history: "110 a committed a:50;", decided: 60, final: []record{debit}},
 		{name: "surviving marker", role: slow, survived: []record{debit}, final: []record{debit}},
+		{
+			name: "both records and one marker have survived", role: every10ms,
+			survived: []record{debit, {credit.position, open}}, final: []record{debit}, want: []string{tornByFailover},
+		},
+		{
+			name: "both records and the decision have survived", role: every10ms, history: "60 a committed a:50;", decided: 55,
+			survived: []record{{debit.position, open}, {credit.position, open}}, want: []string{tornByFailover},
+		},
+		{
+			name: "aborted but visible", role: every10ms, history: "55 a canceled a:50;", decided: 70,
+			final: []record{credit}, want: []string{published},
+		},
 
 		{name: "read once", role: busy, history: "120" + read, final: []record{order}},
 		{name: "old and late records", role: busy, final: []record{stored(orders, 4, "p:50"), stored(orders, 5, "p:410")}},

@@ -24,6 +24,8 @@ type evidence struct {
 // The kinds of violations.
 const (
 	halfTransfer   = "half transfers"
+	tornByFailover = "torn by failover"
+	published      = "published aborts"
 	falseCommit    = "false commits"
 	skipped        = "skipped"
 	readTwice      = "read twice"
@@ -41,6 +43,11 @@ func (e evidence) judge(a application) violations {
 	for _, topic := range a.topics() {
 		e.judgeReads(a, topic, v)
 		e.judgeSalvage(a, topic, v)
+	}
+	if a.role == shared {
+		for _, topic := range quietTopics {
+			e.judgeReads(a, topic, v)
+		}
 	}
 	return v
 }
@@ -68,16 +75,20 @@ func (e evidence) eventsOf(a application) []event {
 	return events
 }
 
-// judgeTransfers checks that each transfer is complete or invisible, and complete if its commit succeeded. It exempts a
-// transfer if the producer, a marker or the coordinator's log shows that it was committed before the failover.
+// judgeTransfers checks that each transfer is complete or invisible, complete if its commit succeeded, and invisible if
+// it was aborted. A transfer that was committed before the failover may be incomplete, but only if west lacks one of its
+// records or any sign of the commit.
 func (e evidence) judgeTransfers(a application, v violations) {
+	before, after, stored := e.survived.parts(visible), e.final.parts(visible), e.survived.parts(visible, open)
 	succeeded := map[value]time.Time{}
 	for _, ev := range e.history[a.name] {
 		if ev.kind == committed {
 			succeeded[ev.value] = ev.at
 		}
+		if ev.kind == canceled && e.covers(ev.value) && after[ev.value] > 0 {
+			v.add(published, ev.value)
+		}
 	}
-	before, after := e.survived.visibleParts(), e.final.visibleParts()
 	for _, transfer := range lo.Union(lo.Keys(succeeded), lo.Keys(after)) {
 		if a.role == plain || transfer.author() != a.name || !e.covers(transfer) {
 			continue
@@ -85,6 +96,9 @@ func (e evidence) judgeTransfers(a application, v violations) {
 		at, hasSucceeded := succeeded[transfer]
 		// A producer runs one transaction at a time, so its last decision covers all transfers that had begun by then.
 		isDecided := !e.survived.decided[a.name].Before(transfer.created())
+		if stored[transfer] == 2 && after[transfer] < 2 && (before[transfer] > 0 || isDecided && hasSucceeded) {
+			v.add(tornByFailover, transfer)
+		}
 		if isDecided || before[transfer] > 0 || hasSucceeded && at.Before(e.failover) {
 			continue
 		}

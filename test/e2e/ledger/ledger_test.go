@@ -38,7 +38,7 @@ func TestLedger(t *testing.T) {
 func run(t *testing.T, mode versions.Mode) {
 	l := startCluster(t, mode)
 	l.startApplications()
-	l.awaitWorking(l.applications)
+	l.awaitWorking(l.withoutRole(every10ms, every100ms))
 
 	l.survive(incident{name: "crash", fault: func() { l.Kill(east...) }, failOver: l.failOver, busy: l.withRole(busy)})
 	l.pinCoordinators()
@@ -53,6 +53,7 @@ func (l *ledger) survive(i incident) {
 	e := evidence{began: time.Now()}
 	l.step(name + ": west falls behind")
 	l.requireCoordinators()
+	stopFast := l.startFastProducers()
 	l.stopReplication()
 	l.Await("the groups have committed lost records", func(t *assert.CollectT) { l.requireLostCommits(t, l.westLogs(t)) })
 	l.closeGates(l.withRole(slow))
@@ -74,10 +75,14 @@ func (l *ledger) survive(i incident) {
 	l.step(name + ": failover")
 	e.failover = time.Now()
 	// These producers could have committed during the outage, which no failover can prevent.
-	e.named = i.failOver(func() { l.openGates(l.withRole(slow).withCoordinator(surviving)) })
+	e.named = i.failOver(func() {
+		l.openGates(l.withRole(slow).withCoordinator(surviving))
+		l.writeTo(west[0], quietTopics...)
+	})
 	l.openGates(i.busy)
 	l.step(name + ": the applications resume")
-	l.awaitWorking(l.withRole(plain, slow, steady, reader, replaced, processor))
+	l.awaitWorking(l.withoutRole(busy))
+	stopFast()
 
 	l.step(name + ": east returns")
 	require.NoError(l, l.Cluster.SetCut(localkafka.CutNothing))
@@ -87,13 +92,13 @@ func (l *ledger) survive(i incident) {
 	e.salvage = time.Now()
 	l.Command(exit.Done, "salvage", "--yes", "--export-dir", l.TempDir())
 	e.salvaged = time.Now()
-	l.awaitWorking(l.applications)
+	l.awaitWorking(l.withoutRole(every10ms, every100ms))
 
 	l.step(name + ": failback")
 	e.failback = time.Now()
 	l.failBack()
 	e.ended = time.Now()
-	l.awaitWorking(l.applications)
+	l.awaitWorking(l.withoutRole(every10ms, every100ms))
 	l.Await("the transactions have ended", func(t *assert.CollectT) {
 		e.history = l.history(t)
 		e.final = l.logsOf(t, east)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -65,7 +66,7 @@ func (l *ledger) logsOf(t require.TestingT, site []int32) logs {
 	}
 
 	result := logs{ends: map[string]int64{}, commits: map[subscription][]commit{}, decided: map[string]time.Time{}}
-	for _, topic := range dataTopics {
+	for _, topic := range userTopics {
 		r := read(topic, 0)
 		result.ends[topic] = r.end
 		for _, e := range r.entries {
@@ -104,12 +105,12 @@ func (l logs) addDecision(t require.TestingT, e entry) {
 	}
 }
 
-// visibleParts counts the topics in which each value is visible. A complete transfer is visible in two.
-func (l logs) visibleParts() map[value]int {
+// parts counts the topics that have each value in one of the given states. A complete transfer is visible in two.
+func (l logs) parts(states ...state) map[value]int {
 	topics := map[position]bool{}
 	parts := map[value]int{}
 	for _, r := range l.records {
-		if part := (position{topic: r.topic, value: r.value}); r.state == visible && !topics[part] {
+		if part := (position{topic: r.topic, value: r.value}); slices.Contains(states, r.state) && !topics[part] {
 			topics[part] = true
 			parts[r.value]++
 		}

@@ -9,7 +9,7 @@ import (
 
 // requireCoordinators requires that the coordinators of each application are in the intended site.
 func (l *ledger) requireCoordinators() {
-	for _, a := range l.withRole(steady, slow, reader, replaced, busy, processor) {
+	for _, a := range l.withoutRole(plain) {
 		site := [][]int32{lost: east, surviving: west}[a.coordinator]
 		require.Contains(l, site, l.Admin.FindGroupCoordinators(l.Context(), a.name)[a.name].NodeID, a.name)
 		require.Contains(l, site, l.Admin.FindTxnCoordinators(l.Context(), a.name)[a.name].NodeID, a.name)

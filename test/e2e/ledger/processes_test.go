@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gofrs/flock"
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -57,7 +58,7 @@ func (l *ledger) startApplications() {
 	framework.Exec(l, "go", "build", "-C", testdata(l, "goclients"), "-buildvcs=false", "-o", binary)
 	l.startProgram("go.log", l.withClient("sarama", "franz"), binary)
 
-	l.startPython(l.withClient("librdkafka", "aiokafka").withRole(steady, slow, reader, busy))
+	l.startPython(l.withClient("librdkafka", "aiokafka").withoutRole(replaced))
 	l.doomed = l.startPython(l.withRole(replaced))
 }
 
@@ -75,8 +76,25 @@ func (l *ledger) arguments(apps applications) []string {
 	args := []string{l.Bootstrap(), l.Cluster.Dir}
 	for _, a := range apps {
 		args = append(args, a.client, a.role, a.name)
+		if a.role == shared {
+			args = append(args, a.client, a.role, a.name)
+		}
 	}
 	return args
+}
+
+// startFastProducers returns when each has committed more transactions than fit into one second.
+func (l *ledger) startFastProducers() (stop func()) {
+	since := time.Now()
+	l.File("fast", "")
+	l.Await("the fast producers commit", func(t *assert.CollectT) {
+		h := l.history(t)
+		for _, a := range l.withRole(every10ms, every100ms) {
+			isNew := func(e event) bool { return e.kind == committed && e.at.After(since) }
+			require.Greater(t, lo.CountBy(h[a.name], isNew), 25, a.name)
+		}
+	})
+	return func() { require.NoError(l, os.Remove(filepath.Join(l.Cluster.Dir, "fast"))) }
 }
 
 // closeGates returns when each application is waiting at its gate.

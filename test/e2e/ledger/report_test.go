@@ -13,12 +13,12 @@ import (
 
 // report fails the test for each violation, and logs how the fault has affected each application.
 func (l *ledger) report(fault string, e evidence) {
-	for _, topic := range dataTopics {
+	for _, topic := range userTopics {
 		assert.NotEmpty(l, e.newRecords(topic), "the new leader of %s has accepted no records", topic)
 	}
 
 	table := report.NewTable("application", "longest pause", "recreated", "named",
-		halfTransfer, falseCommit, skipped, readTwice, movedBySalvage)
+		halfTransfer, tornByFailover, published, falseCommit, skipped, readTwice, movedBySalvage)
 	for _, a := range l.applications {
 		v := e.judge(a)
 		for _, kind := range slices.Sorted(maps.Keys(v)) {
@@ -26,7 +26,8 @@ func (l *ledger) report(fault string, e evidence) {
 		}
 		table.Row(a.name, fmt.Sprintf("%.1f s", e.longestPause(a).Seconds()), l.logFailures(e, a),
 			slices.Contains(e.named, a.name),
-			len(v[halfTransfer]), len(v[falseCommit]), len(v[skipped]), len(v[readTwice]), len(v[movedBySalvage]))
+			len(v[halfTransfer]), len(v[tornByFailover]), len(v[published]), len(v[falseCommit]), len(v[skipped]),
+			len(v[readTwice]), len(v[movedBySalvage]))
 	}
 	l.Logf("%s:\n%s", fault, table)
 }

@@ -68,15 +68,26 @@ type Proposal struct {
 	HasGroups, HasTransactions bool
 	// MayLowerMinISR is set if the election may briefly lower min.insync.replicas for a repair.
 	MayLowerMinISR bool
-	// WithoutHold lists the brokers that cannot hold clients. Groups is known only in a dry run.
+	// WithoutHold lists the brokers that cannot hold clients.
 	WithoutHold []int32
-	Groups      []group.Change
+	Groups      GroupsPreview
 	// Site is nil for [Elect].
 	Site *Site
 }
 
-// MembersAbsent lists the groups that may read new records twice; see [Elected.AbsentGroups].
-type MembersAbsent struct{ Groups []string }
+// GroupsPreview predicts what a failover does to the consumer groups.
+type GroupsPreview struct {
+	// Offsets are those from which the affected groups resume, unless they commit again.
+	Offsets []group.Change
+	// MaySkip lists the groups that cannot be protected; see [group.Group.MaySkip].
+	MaySkip []string
+	// Err is why the coordinators' logs could not be read, or not in time.
+	Err error
+}
+
+// GroupsAtRisk names the groups whose owners must check them; see [Elected.AbsentGroups] and
+// [Elected.UnprotectedGroups].
+type GroupsAtRisk struct{ Absent, MaySkip []string }
 
 // GroupsUnreachable reports that a failover could not rewind the consumer groups. A salvage will try again.
 type GroupsUnreachable struct{ Reason error }

@@ -114,7 +114,7 @@ func (e *executor) execute(ctx context.Context, begin func(step string)) (err er
 	defer func() { err = cmp.Or(err, reads.Wait()) }()
 	coordinators := group.NewCoordinators(e.Client, e.Snapshot)
 	reads.Go(func() (err error) {
-		e.result.AbsentGroups, err = admitReads(ctx, e.Store, coordinators, awaited, e.plan.before.Topic(txn.StateTopic))
+		e.result.AbsentGroups, err = admitReads(ctx, e.Store, coordinators, awaited, e.plan.before)
 		return err
 	})
 
@@ -137,10 +137,14 @@ func (e *executor) execute(ctx context.Context, begin func(step string)) (err er
 	}
 
 	begin(stepAdmit)
-	if err := cmp.Or(e.admitRest(ctx), reads.Wait()); err != nil {
+	if err := e.admitRest(ctx); err != nil {
 		return err
 	}
-	e.Operator.Notify(MembersAbsent{Groups: e.result.AbsentGroups})
+	if err := reads.Wait(); err != nil {
+		return err
+	}
+	e.result.AbsentGroups = lo.Without(e.result.AbsentGroups, e.result.UnprotectedGroups...) // skipping is worse
+	e.Operator.Notify(GroupsAtRisk{Absent: e.result.AbsentGroups, MaySkip: e.result.UnprotectedGroups})
 
 	begin(stepFinish)
 	_, waitErr := recovery.AwaitWritable(ctx, e.Client, e.Operator, e.plan.before, e.plan.selects)
@@ -176,7 +180,7 @@ func (e *executor) undoInterrupted(ctx context.Context) (*kafka.Snapshot, error)
 // same write, it holds the partitions that get a leader, and the transactions that may depend on them. It returns when
 // all brokers know the hold.
 func (e *executor) hold(ctx context.Context, exported exportedRecords) (survivors txn.Survivors, err error) {
-	e.CheckHold() // the confirmation and the export may have taken long
+	e.NoticeExpiry() // the confirmation and the export may have taken long
 	e.plan.record(e.State, e.Snapshot)
 	e.State.Running.SkipGroups, e.State.Running.HoldExpired = e.SkipGroups, e.result.HoldExpired
 
@@ -203,67 +207,50 @@ func (e *executor) hold(ctx context.Context, exported exportedRecords) (survivor
 	for _, id := range lo.Intersect(txn.PartitionsOf(open), lo.Keys(e.plan.winners)) {
 		e.State.Transactions.Unsearched.Set(id, int64(e.Snapshot.Partition(id.Topic, id.Partition).LeaderEpoch))
 	}
-	e.Store.EditHold(func(h kafka.Hold) {
-		h.Add(kafka.HeldMarkers, lo.Map(open, func(o txn.Open, _ int) string { return fmt.Sprint(o.ProducerID) })...)
-		h.AddPartitions(e.Snapshot, lo.Union(lo.Keys(e.plan.winners), survivors.Unlisted))
-		// No producer has the empty ID. It keeps the hold in force until the last repair, so that an expiry is noticed.
-		h.Add(kafka.HeldTransactionalIDs, append(txn.IDs(survivors.Affected), "")...)
-	})
+	e.Admission.HoldClients(e.Snapshot, lo.Union(lo.Keys(e.plan.winners), survivors.Unlisted), survivors.Affected, open)
 	return survivors, e.Store.Save(ctx)
 }
 
 // repairGroups rewinds and admits the groups, except those that must wait for a transaction. It returns the groups
 // whose members may still be fetching from their old positions.
 func (e *executor) repairGroups(ctx context.Context) (awaited []group.Group, err error) {
-	// A group that an interrupted run has admitted has read new records since, and must not be rewound again.
-	rewinds := &e.State.Rewinds
-	due := func(g group.Group, _ int) bool { return !rewinds.Admitted || slices.Contains(rewinds.Waiting, g.Name) }
-	groups := e.rewind(ctx, group.Repair{Defers: true}, due)
+	groups := e.rewind(ctx, group.Repair{Defers: true})
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-
+	e.result.UnprotectedGroups = group.MaySkip(groups)
 	inTransaction := func(g group.Group, _ int) bool { return g.InTransaction }
-	if len(rewinds.Held) > 0 { // otherwise the hold has expired, and a salvage decides about the rewinds
-		rewinds.Admitted, rewinds.Waiting = true, group.Names(lo.Filter(groups, inTransaction))
-	}
-	e.Store.EditHold(func(h kafka.Hold) {
-		h.RemoveTopic(e.Snapshot.Topic(group.OffsetsTopic)) // this has held all groups of the elected coordinators
-		delete(h, kafka.HeldGroups)
-		h.Add(kafka.HeldGroups, rewinds.Waiting...)
-	})
+	e.Admission.AdmitGroups(e.Snapshot, group.Names(lo.Filter(groups, inTransaction)))
 
 	// A resumed run also repeats the wait for the groups whose members the interrupted run has removed.
-	hold := e.Store.Hold()
+	hold := e.Admission.Hold()
 	awaited = lo.Filter(groups, func(g group.Group, _ int) bool {
 		return len(g.Affected) > 0 || e.plan.resuming && hold.Has(kafka.EvictedGroups, g.Name)
 	})
 	return awaited, e.Store.Save(ctx)
 }
 
-// rewind repairs the groups for which due is true, and returns all groups. It fills in the coordinators and offsets of
-// repair. A failure does not stop the run, because transactions must still be repaired. The rewinds that remain are
-// late from then on, and are left to a salvage.
-func (e *executor) rewind(
-	ctx context.Context, repair group.Repair, due func(group.Group, int) bool,
-) (groups []group.Group) {
-	to := e.State.Rewinds.OfUserTopics()
-	if len(to) == 0 && !(e.plan.resuming && len(e.Store.Hold()[kafka.EvictedGroups]) > 0) {
+// rewind repairs the groups that are due, and returns all groups. It fills in the coordinators and offsets of repair. A
+// failure does not stop the run, because transactions must still be repaired. The rewinds that remain are late from
+// then on, and are left to a salvage.
+func (e *executor) rewind(ctx context.Context, repair group.Repair) (groups []group.Group) {
+	to := e.Admission.PlannedRewinds()
+	if len(to) == 0 && !(e.plan.resuming && len(e.Admission.Hold()[kafka.EvictedGroups]) > 0) {
 		return nil
 	}
 
 	var outcome recovery.GroupsRepaired
 	coordinators := group.NewCoordinators(e.Client, e.Snapshot).Partitions()
 	err := e.whileWritable(ctx, coordinators, func() (err error) {
-		repair.Coordinators, repair.To = group.NewCoordinators(e.Client, e.Snapshot), to.Get
+		repair.Coordinators, repair.To, repair.Start = group.NewCoordinators(e.Client, e.Snapshot), to.Get, e.plan.logStart
 		if groups, err = repair.Plan(ctx, e.SkipGroups); err != nil {
 			return err
 		}
-		selected, others := lo.FilterReject(groups, due)
+		selected, others := lo.FilterReject(groups, func(g group.Group, _ int) bool { return e.Admission.IsDue(g.Name) })
 		outcome, err = e.Rewind(ctx, repair, selected)
 		for _, g := range others {
 			outcome.Done = append(outcome.Done, g.Name)
-			outcome.Groups = append(outcome.Groups, group.Group{Name: g.Name}) // its former members are unknown
+			outcome.Groups = append(outcome.Groups, group.Group{Name: g.Name, MaySkip: g.MaySkip}) // former members are unknown
 		}
 		groups = outcome.Groups
 		return err
@@ -275,7 +262,7 @@ func (e *executor) rewind(
 		e.Operator.Notify(GroupsUnreachable{Reason: err})
 	}
 	if err != nil || !outcome.IsComplete() {
-		e.State.Rewinds.AddLate(slices.Concat(outcome.Done, e.SkipGroups))
+		e.Admission.Postpone(slices.Concat(outcome.Done, e.SkipGroups))
 	}
 
 	// An operator who has selected partitions without their coordinators has not asked for the repair of those groups.
@@ -298,7 +285,8 @@ func (e *executor) examineTransactions(
 		return nil, producers, nil
 	}
 
-	if e.CheckHold(); !e.result.HoldExpired { // the transactions that were open at the elections are still open
+	e.NoticeExpiry()
+	if !e.result.HoldExpired { // the transactions that were open at the elections are still open
 		pending.Unsearched.DeleteFunc(func(id kafka.PartitionID, epoch int64) bool {
 			electedIn, isElected := e.State.Epochs.Get(id)
 			return e.plan.elects(id) || isElected && epoch == electedIn
@@ -316,31 +304,24 @@ func (e *executor) endHanging(ctx context.Context, open []txn.Open) (ended txn.E
 		ended, err = txn.End(ctx, e.Client, e.Snapshot, hanging)
 		return err
 	})
-	if err != nil || len(e.Store.Hold()[kafka.HeldMarkers]) == 0 {
+	if err != nil || len(e.Admission.Hold()[kafka.HeldMarkers]) == 0 {
 		return ended, err
 	}
-	e.Store.EditHold(func(h kafka.Hold) { delete(h, kafka.HeldMarkers) })
+	e.Admission.AdmitMarkers()
 	return ended, e.Store.SaveHold(ctx)
 }
 
 // admitRest admits the producers, and then rewinds and admits the groups that have waited for their transactions.
 func (e *executor) admitRest(ctx context.Context) error {
-	e.CheckHold()
-	e.Store.EditHold(func(h kafka.Hold) {
-		h.RemoveTopic(e.Snapshot.Topic(txn.StateTopic))
-		delete(h, kafka.HeldTransactionalIDs)
-		delete(h, kafka.HeldMarkers)
-	})
-
-	rewinds := &e.State.Rewinds
-	if len(rewinds.Waiting) > 0 {
-		e.rewind(ctx, group.Repair{}, func(g group.Group, _ int) bool { return slices.Contains(rewinds.Waiting, g.Name) })
+	e.NoticeExpiry()
+	e.Admission.AdmitProducers(e.Snapshot)
+	if len(e.Admission.Waiting()) > 0 {
+		e.rewind(ctx, group.Repair{})
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	rewinds.EndHold()
-	e.Store.EditHold(func(h kafka.Hold) { delete(h, kafka.HeldGroups) })
+	e.Admission.AdmitAll()
 	return e.Store.Save(ctx)
 }
 
@@ -413,7 +394,7 @@ func (e *executor) futureLeader(id kafka.PartitionID) int32 {
 
 // checkElections removes the temporary settings, and reports what the elections have achieved.
 func (e *executor) checkElections(ctx context.Context, took time.Duration) (Done, error) {
-	if err := cmp.Or(e.Store.RollBack(ctx), e.forgetRecordsOfWinners(ctx)); err != nil {
+	if err := errors.Join(e.Store.RollBack(ctx), e.forgetRecordsOfWinners(ctx)); err != nil {
 		return Done{}, err
 	}
 	s, err := operate.SnapshotAfterChange(ctx, e.Client)

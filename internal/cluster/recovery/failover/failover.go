@@ -44,6 +44,8 @@ type Elected struct {
 	Resume state.Offsets `json:"resumeOffsets,omitempty"`
 	// AbsentGroups lists the groups that may read new records twice, because their members were not seen to rejoin.
 	AbsentGroups []string `json:"absentGroups,omitempty"`
+	// UnprotectedGroups lists the groups that may skip new records; see [group.Group.MaySkip].
+	UnprotectedGroups []string `json:"unprotectedGroups,omitempty"`
 	// ApplicationsAtRisk are the applications whose topics the elections may have left inconsistent with each other.
 	ApplicationsAtRisk []state.Action `json:"applicationsAtRisk,omitempty"`
 	// WithoutHold lists the brokers that cannot hold clients.
@@ -109,9 +111,11 @@ func run(
 
 	proposal := p.proposal()
 	result.Staleness, result.WithoutHold = proposal.Staleness, proposal.WithoutHold
-	if _, isRehearsal := operator.(*rehearsalRun); o.DryRun && !isRehearsal {
+	if _, isRehearsal := operator.(*rehearsalRun); !isRehearsal && proposal.Elections > 0 {
 		proposal.Groups = p.previewGroups(ctx)
-		result.Groups = proposal.Groups
+	}
+	if o.DryRun {
+		result.Groups, result.UnprotectedGroups = proposal.Groups.Offsets, proposal.Groups.MaySkip
 	}
 
 	e := &executor{Run: r, plan: &p.plan, result: &result}

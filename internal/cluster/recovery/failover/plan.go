@@ -1,10 +1,10 @@
 package failover
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -273,26 +273,48 @@ func (pl *planner) chooseWarnings() {
 	}
 }
 
-// previewGroups returns the commits that the failover is going to rewind, or to which it resets a group's members.
-// Most coordinators are offline, so it has to read their logs, which takes too long for anything but a dry run.
-func (pl *planner) previewGroups(ctx context.Context) (changes []group.Change) {
-	commits, err := group.ReadCommits(ctx, pl.Search(func(id kafka.PartitionID) int32 {
-		return pl.futureLeader(pl.before, id)
-	}))
-	planned, cloneErr := pl.State.Clone()
-	if err := cmp.Or(err, cloneErr); err != nil {
-		pl.Operator.Notify(GroupsUnreachable{Reason: err})
-		return nil
+// previewTimeout is how long the preview of the groups may delay a failover.
+const previewTimeout = 2 * time.Second
+
+// previewGroups predicts the repair of the groups. Most coordinators are offline, so it has to read their logs. Except
+// in a dry run, it gives up after previewTimeout.
+func (pl *planner) previewGroups(ctx context.Context) (preview GroupsPreview) {
+	if !pl.DryRun {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, previewTimeout)
+		defer cancel()
+	}
+	planned, err := pl.State.Clone()
+	if err != nil {
+		return GroupsPreview{Err: err}
 	}
 
 	pl.record(planned, pl.before)
-	for key, commit := range commits {
-		if to, rewinds := planned.Rewinds.Held.Get(key.PartitionID); rewinds && !slices.Contains(pl.SkipGroups, key.Group) {
-			changes = append(changes, group.Change{Key: key, From: kafka.Known(commit.Offset), To: min(commit.Offset, to)})
+	repair := group.Repair{
+		Coordinators: group.NewCoordinators(pl.Client, pl.before),
+		To:           planned.Admission.PlannedRewinds().Get,
+		Start:        pl.logStart,
+	}
+	search := pl.Search(func(id kafka.PartitionID) int32 { return pl.futureLeader(pl.before, id) })
+	groups, err := repair.Preview(ctx, search, pl.SkipGroups)
+	for _, g := range groups {
+		changes := lo.KeyBy(g.Changes, func(c group.Change) group.Key { return c.Key })
+		for _, key := range slices.SortedFunc(maps.Keys(g.Affected), group.Key.Compare) {
+			unchanged := group.Change{Key: key, From: kafka.Known(g.Affected[key].Offset), To: g.Affected[key].Offset}
+			preview.Offsets = append(preview.Offsets, lo.ValueOr(changes, key, unchanged))
 		}
 	}
-	slices.SortFunc(changes, func(a, b group.Change) int { return a.Compare(b.Key) })
-	return changes
+	preview.MaySkip, preview.Err = group.MaySkip(groups), err
+	return preview
+}
+
+// logStart returns the log start offset of a partition's winner, or of the leader that an interrupted run has elected.
+func (plan *plan) logStart(id kafka.PartitionID) int64 {
+	p := plan.before.Partition(id.Topic, id.Partition)
+	if p == nil {
+		return 0
+	}
+	return p.Log(plan.futureLeader(plan.before, id)).Start.Value
 }
 
 // winnerLog returns the log of the planned leader of an origin's partition, or the zero value if there is none.
@@ -327,11 +349,10 @@ func (plan *plan) record(stored *state.State, s *kafka.Snapshot) {
 	running.Warnings = plan.warnings
 	stored.Running = &running
 
-	// Consumers may have read new records since an interrupted run admitted them, so its rewinds cannot be repeated.
 	isReadByGroups := func(e triage.Election) bool { return e.Topic != txn.StateTopic }
-	if stored.Rewinds.Admitted && slices.ContainsFunc(plan.possible, isReadByGroups) {
-		running.GroupsFailed = running.GroupsFailed || len(stored.Rewinds.Waiting) > 0
-		stored.Rewinds.Postpone()
+	if slices.ContainsFunc(plan.possible, isReadByGroups) {
+		postponed := stored.Admission.Restart()
+		running.GroupsFailed = running.GroupsFailed || postponed
 	}
 
 	offline := plan.offline()
@@ -375,7 +396,7 @@ func (plan *plan) recordRevertedCommits(stored *state.State, s *kafka.Snapshot) 
 	}
 
 	for id, offset := range stored.TruncationOffsets.All() {
-		if _, isHeld := stored.Rewinds.Held.Get(id); !isHeld && !plan.elects(id) && !textutil.IsInternal(id.Topic) {
+		if _, isPlanned := stored.Admission.Planned(id); !isPlanned && !plan.elects(id) && !textutil.IsInternal(id.Topic) {
 			stored.RequireRewind(id, offset)
 		}
 	}
@@ -386,7 +407,7 @@ func (plan *plan) recordRevertedCommits(stored *state.State, s *kafka.Snapshot) 
 		switch id := (kafka.PartitionID{Topic: t.Name, Partition: p.ID}); {
 		case !recreated[t.Name]:
 		case plan.elects(id):
-			stored.Rewinds.Held.Lower(id, 0)
+			stored.Admission.PlanRewind(id, 0)
 		default:
 			stored.RequireRewind(id, 0)
 		}
@@ -404,25 +425,21 @@ func (plan *plan) recordDivergence(stored *state.State, id kafka.PartitionID, fr
 	stored.Resume.Lower(id, from)
 	stored.Regained = stored.Regained || !plan.isFailover()
 	if from > 0 || !plan.electsGroupCoordinator() {
-		stored.Rewinds.Held.Lower(id, from)
+		stored.Admission.PlanRewind(id, from)
 	}
 }
 
 func recordTruncation(stored *state.State, s *kafka.Snapshot, id kafka.PartitionID, winner kafka.Log) {
-	if _, isHeld := stored.Rewinds.Held.Get(id); isHeld {
-		stored.Rewinds.Reelected = true
-	}
-	rewindTo := func(offset int64) {
-		stored.Rewinds.Held.Lower(id, offset)
-		stored.Resume.Lower(id, offset)
-	}
+	stored.Admission.PlanElection(id, winner.End.Value)
+	stored.Resume.Lower(id, winner.End.Value)
 
 	// The partition may have had an earlier election whose leader this winner never followed. Consumer groups may have
 	// read that leader's records, which the winner lacks, so they must be rewound to the earlier truncation offset.
 	epoch, elected := stored.Epochs.Get(id)
 	earlier, _ := stored.TruncationOffsets.Get(id)
 	if elected && int64(winner.LastEpoch.Value) <= epoch {
-		rewindTo(earlier)
+		stored.Admission.PlanRewind(id, earlier)
+		stored.Resume.Lower(id, earlier)
 	}
 
 	p := s.Partition(id.Topic, id.Partition)
@@ -433,6 +450,5 @@ func recordTruncation(stored *state.State, s *kafka.Snapshot, id kafka.Partition
 	}
 	stored.Epochs.Set(id, int64(p.LeaderEpoch))
 	stored.TruncationOffsets.Set(id, winner.End.Value)
-	rewindTo(winner.End.Value)
 	stored.Transactions.MayHang = true
 }

@@ -164,19 +164,16 @@ func hasSameLeaders(s *kafka.Snapshot, elections []safety.Election) safety.Preco
 // records, and it would read them again after it has rejoined.
 const heartbeatWait = 6 * time.Second
 
-// admitReads releases all partitions but those of stateTopic, once the members of the awaited groups have rejoined or
-// heartbeatWait has passed. It returns the groups that were not seen to rejoin, and leaves only those evicted.
+// admitReads lets consumers fetch again, once the members of the awaited groups have rejoined or heartbeatWait has
+// passed. It returns the groups that were not seen to rejoin.
 func admitReads(
-	ctx context.Context, store *state.Store, c group.Coordinators, awaited []group.Group, stateTopic *kafka.Topic,
+	ctx context.Context, store *state.Store, c group.Coordinators, awaited []group.Group, s *kafka.Snapshot,
 ) (absent []string, err error) {
 	absent = c.AwaitMembers(ctx, awaited, heartbeatWait)
 	if err := ctx.Err(); err != nil {
 		return absent, err
 	}
-	store.EditHold(func(h kafka.Hold) {
-		h.Remove(kafka.EvictedGroups, lo.Without(group.Names(awaited), absent...)...)
-		h.KeepOnlyTopic(stateTopic)
-	})
+	store.State.Admission.AdmitReads(s, lo.Without(group.Names(awaited), absent...))
 	return absent, store.SaveHold(ctx)
 }
 

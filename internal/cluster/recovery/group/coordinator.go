@@ -156,11 +156,33 @@ type Member struct {
 	instanceID *string
 	// client is its client ID and address, which stay the same when it rejoins.
 	client string
+	// topics is its subscription. Kafka does not reveal that of a classic group during a rebalance.
+	topics []string
+}
+
+// subscribedTopics decodes the subscription of a classic group's member. It returns nil for other content.
+func subscribedTopics(metadata []byte) []string {
+	var subscription kmsg.ConsumerMemberMetadata
+	if subscription.ReadFrom(metadata) != nil {
+		return nil
+	}
+	return subscription.Topics
+}
+
+// sourceTopics returns the topics that a streams group reads. The topology may be nil.
+func sourceTopics(topology *kmsg.StreamsGroupDescribeResponseGroupTopology) (topics []string) {
+	for _, s := range lo.FromPtr(topology).Subtopologies {
+		topics = append(topics, s.SourceTopics...)
+		for _, t := range s.RepartitionSourceTopics {
+			topics = append(topics, t.Topic)
+		}
+	}
+	return topics
 }
 
 func (c Coordinators) members(ctx context.Context, g Group) (members []Member, err error) {
-	add := func(id string, instanceID *string, client string) {
-		members = append(members, Member{id, instanceID, client})
+	add := func(id string, instanceID *string, client string, topics []string) {
+		members = append(members, Member{id, instanceID, client, topics})
 	}
 
 	var req kmsg.Request = &kmsg.DescribeGroupsRequest{Groups: []string{g.Name}}
@@ -178,21 +200,25 @@ func (c Coordinators) members(ctx context.Context, g Group) (members []Member, e
 		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID, m.ClientID+m.ClientHost)
+				add(m.MemberID, m.InstanceID, m.ClientID+m.ClientHost, subscribedTopics(m.ProtocolMetadata))
 			}
 		}
 	case *kmsg.ConsumerGroupDescribeResponse:
 		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID, m.ClientID+m.ClientHost)
+				topics := m.SubscribedTopics
+				for _, assigned := range m.TargetAssignment.TopicPartitions { // for a subscription by a pattern
+					topics = append(topics, assigned.Topic)
+				}
+				add(m.MemberID, m.InstanceID, m.ClientID+m.ClientHost, topics)
 			}
 		}
 	case *kmsg.StreamsGroupDescribeResponse:
 		for _, g := range resp.Groups {
 			code = g.ErrorCode
 			for _, m := range g.Members {
-				add(m.MemberID, m.InstanceID, m.ClientID+m.ClientHost)
+				add(m.MemberID, m.InstanceID, m.ClientID+m.ClientHost, sourceTopics(g.Topology))
 			}
 		}
 	}

@@ -27,6 +27,9 @@ const OffsetsTopic = "__consumer_offsets"
 // parallelism is the number of groups that are repaired concurrently.
 const parallelism = 16
 
+// offsetsPerCommit keeps the records of one commit below the default of message.max.bytes.
+const offsetsPerCommit = 1000
+
 // emptyTimeout is how long a group may take to accept a commit after its members were removed. A rebalance that has
 // just begun still waits for group.initial.rebalance.delay.ms, which is 3 s by default.
 const emptyTimeout = 10 * time.Second
@@ -57,6 +60,9 @@ type Change struct {
 	// From is unknown if the group had no offset.
 	From kafka.Value[int64] `json:"from"`
 	To   int64              `json:"to"`
+	// Retained counts the records from before the loss that a group without an offset now receives. It would not have
+	// received them with auto.offset.reset=latest.
+	Retained int64 `json:"retainedRecords,omitempty"`
 
 	metadata string
 }
@@ -71,6 +77,9 @@ type Group struct {
 	Members []Member
 	// Subscribed is set if the group has ever had members. Consumers that call assign() are not members.
 	Subscribed bool
+	// MaySkip is set if a repair with [Repair.Start] cannot keep the group from skipping new records. Either its
+	// consumers call assign(), and keep their positions, or it has no commit at all, or its subscription is unknown.
+	MaySkip bool
 	// InTransaction is set if [Repair.Defers] has left its offsets alone.
 	InTransaction bool
 	// OnlyIfIdle makes [Repair.Apply] fail instead of removing members.
@@ -103,11 +112,25 @@ func Names(groups []Group) []string {
 	return lo.Map(groups, func(g Group, _ int) string { return g.Name })
 }
 
+// MaySkip returns the names of the groups for which [Group.MaySkip] is set.
+func MaySkip(groups []Group) []string {
+	return Names(lo.Filter(groups, func(g Group, _ int) bool { return g.MaySkip }))
+}
+
 // Repair specifies how to rewind consumer groups after a loss of records.
 type Repair struct {
 	Coordinators
 	// To returns the first lost offset of a partition, or false if the partition needs no repair.
 	To func(kafka.PartitionID) (int64, bool)
+	// Start, if set, returns the log start offset of a partition that needs a repair. It becomes the commit of each
+	// group that reads the partition without having one, to prevent this:
+	//
+	//  1. A member has committed nothing in a quiet partition, because its client only commits where it has read.
+	//  2. The repair removes the member, and producers write to the partition before it has rejoined.
+	//  3. The member starts at auto.offset.reset, which by default is the end of the log.
+	//
+	// The first lost offset would not do, because a group with auto.offset.reset=earliest would skip its backlog.
+	Start func(kafka.PartitionID) int64
 	// Lost holds commits that were lost. Their groups are rewound even if they have no other commit. Without a committed
 	// offset, a consumer would use auto.offset.reset, which could skip to the end of the log.
 	Lost Commits
@@ -200,7 +223,12 @@ func (r Repair) Apply(ctx context.Context, groups []Group) ([]Group, error) {
 		if g.OnlyIfIdle && !maps.Equal(planned, g.Affected) {
 			return errors.New("a consumer has committed an offset since the plan was made")
 		}
-		return r.commit(ctx, g.Name, g.Changes)
+		for changes := range slices.Chunk(g.Changes, offsetsPerCommit) {
+			if err := r.commit(ctx, g.Name, changes); err != nil {
+				return err
+			}
+		}
+		return nil
 	})
 }
 
@@ -250,13 +278,17 @@ func each(ctx context.Context, groups []Group, visit func(*Group) error) ([]Grou
 	return groups, all.Wait()
 }
 
-// plan sets [Group.Affected], [Group.Changes] and [Group.InTransaction].
+// plan asks the coordinator for the group's commits, and calls [Repair.decide].
 func (r Repair) plan(ctx context.Context, g *Group) error {
 	commits, err := r.offsets(ctx, r.of(g.Name), g.Name)
-	if err != nil {
-		return err
+	if err == nil {
+		r.decide(g, g.Members, commits)
 	}
+	return err
+}
 
+// decide sets [Group.Affected], [Group.Changes], [Group.InTransaction] and [Group.MaySkip].
+func (r Repair) decide(g *Group, members []Member, commits Commits) {
 	g.Affected, g.Changes, g.InTransaction, g.hasCommits = Commits{}, nil, false, len(commits) > 0
 	for _, key := range lo.Union(lo.Keys(commits), lo.Keys(r.pending)) {
 		// Skip the commits of deleted topics. Kafka keeps them if the coordinator was offline during the deletion.
@@ -276,8 +308,40 @@ func (r Repair) plan(ctx context.Context, g *Group) error {
 			g.Affected[key] = current
 		}
 	}
+	if r.Start != nil {
+		r.addFirstCommits(g, members, commits)
+	}
 	slices.SortFunc(g.Changes, func(a, b Change) int { return a.Compare(b.Key) })
-	return nil
+}
+
+// addFirstCommits implements [Repair.Start]. A group reads the topics of its members, and those in which it has commits.
+// One without any commit may not want any, and is left alone.
+func (r Repair) addFirstCommits(g *Group, members []Member, commits Commits) {
+	if !g.Subscribed {
+		g.MaySkip = len(g.Affected) > 0
+		return
+	}
+
+	topics := lo.FlatMap(members, func(m Member, _ int) []string { return m.topics })
+	for key := range commits {
+		topics = append(topics, key.Topic)
+	}
+	g.MaySkip = len(topics) == 0 || slices.ContainsFunc(members, func(m Member) bool { return len(m.topics) == 0 })
+
+	for _, topic := range lo.Uniq(topics) {
+		for _, p := range lo.FromPtr(r.s.Topic(topic)).Partitions {
+			key := Key{Group: g.Name, PartitionID: kafka.PartitionID{Topic: topic, Partition: p.ID}}
+			switch firstLost, affected := r.To(key.PartitionID); {
+			case !affected || lo.HasKey(commits, key) || lo.HasKey(r.pending, key):
+			case len(commits) == 0:
+				g.MaySkip = true
+			default:
+				start := r.Start(key.PartitionID)
+				g.Changes = append(g.Changes, Change{Key: key, To: start, Retained: max(0, firstLost-start)})
+				g.Affected[key] = Commit{}
+			}
+		}
+	}
 }
 
 // change returns the offset that a group must commit, if any.

@@ -30,23 +30,29 @@ func (c Commits) Add(b recordbatch.Batch) error {
 		if len(r.Key) < 2 || binary.BigEndian.Uint16(r.Key) > lastCommitKey {
 			continue
 		}
-
-		var key kmsg.OffsetCommitKey
-		var value kmsg.OffsetCommitValue
-		err := key.ReadFrom(r.Key)
-		if err == nil && r.Value != nil {
-			err = value.ReadFrom(r.Value)
-		}
-		if err != nil {
+		if err := c.addRecord(r); err != nil {
 			return fmt.Errorf("%w: the commit at offset %d: %w", recordbatch.ErrCorrupt, r.Offset, err)
 		}
-
-		k := Key{Group: key.Group, PartitionID: kafka.PartitionID{Topic: key.Topic, Partition: key.Partition}}
-		c[k] = Commit{Offset: value.Offset, Time: value.CommitTimestamp, LeaderEpoch: value.LeaderEpoch}
-		if r.Value == nil {
-			delete(c, k)
-		}
 	}
+	return nil
+}
+
+func (c Commits) addRecord(r recordbatch.Record) error {
+	var key kmsg.OffsetCommitKey
+	if err := key.ReadFrom(r.Key); err != nil {
+		return err
+	}
+	k := Key{Group: key.Group, PartitionID: kafka.PartitionID{Topic: key.Topic, Partition: key.Partition}}
+	if r.Value == nil {
+		delete(c, k)
+		return nil
+	}
+
+	var value kmsg.OffsetCommitValue
+	if err := value.ReadFrom(r.Value); err != nil {
+		return err
+	}
+	c[k] = Commit{Offset: value.Offset, Time: value.CommitTimestamp, LeaderEpoch: value.LeaderEpoch}
 	return nil
 }
 

@@ -218,8 +218,9 @@ func (s *salvageRun) exportTransactions(ctx context.Context, exports *exportResu
 		}
 	}
 
-	finished := lo.Filter(due, func(t txn.Transaction, _ int) bool { return s.mayDrop(exports, t.PartitionID) })
-	s.State.Transactions.InDoubt = lo.Without(s.State.Transactions.InDoubt, finished...)
+	s.State.Transactions.InDoubt = lo.Reject(s.State.Transactions.InDoubt, func(t txn.Transaction, _ int) bool {
+		return slices.ContainsFunc(due, t.Is) && s.mayDrop(exports, t.PartitionID)
+	})
 	return nil
 }
 

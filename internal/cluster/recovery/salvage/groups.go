@@ -59,7 +59,8 @@ func (s *salvageRun) requireRewinds(ctx context.Context) {
 // records.
 func (s *salvageRun) readLostCommits(ctx context.Context) (group.Commits, error) {
 	toStart := map[kafka.PartitionID]bool{}
-	for id, offset := range s.State.Rewinds.Late.All() {
+	late, _ := s.Admission.LateRewinds()
+	for id, offset := range late.All() {
 		if offset <= s.Snapshot.LeaderLog(id).Start.Value {
 			toStart[id] = true
 		}
@@ -88,15 +89,15 @@ func (s *salvageRun) readLostCommits(ctx context.Context) (group.Commits, error)
 // planRewinds returns the groups that may be rewound now. It lists in [Salvaged.LateRewinds] those that need the
 // operator's consent.
 func (s *salvageRun) planRewinds(ctx context.Context) (repair group.Repair, allowed []group.Group, err error) {
-	rewinds := &s.State.Rewinds
-	rewinds.Undecided, s.result.LateRewinds = nil, nil
-	if len(rewinds.Late) == 0 {
+	late, done := s.Admission.LateRewinds()
+	s.result.LateRewinds = nil
+	if len(late) == 0 {
 		return repair, nil, nil
 	}
 
-	repair = group.Repair{Coordinators: group.NewCoordinators(s.Client, s.Snapshot), To: rewinds.Late.Get}
+	repair = group.Repair{Coordinators: group.NewCoordinators(s.Client, s.Snapshot), To: late.Get}
 	repair.Lost = s.lostCommits
-	groups, err := repair.Plan(ctx, slices.Concat(s.SkipGroups, rewinds.Done))
+	groups, err := repair.Plan(ctx, slices.Concat(s.SkipGroups, done))
 	logged := sync.OnceValues(func() (group.Commits, error) {
 		return group.ReadCommits(ctx, s.Search(s.Snapshot.LeaderOf))
 	})
@@ -105,20 +106,22 @@ func (s *salvageRun) planRewinds(ctx context.Context) (repair group.Repair, allo
 		return c.To < c.From.Value && (err != nil || s.mayHaveConsumed(ctx, c, commits[c.Key]))
 	}
 
+	var undecided []string
 	for _, g := range groups {
 		requested := slices.Contains(s.options.RewindGroups, g.Name)
 		isLate := g.NeedsRepair() && (len(g.Members) > 0 || slices.ContainsFunc(g.Changes, hasConsumed))
 		if isLate {
-			s.result.LateRewinds = append(s.result.LateRewinds, s.describeRewinds(g, requested)...)
+			s.result.LateRewinds = append(s.result.LateRewinds, s.describeRewinds(g, late, requested)...)
 		}
 		g.OnlyIfIdle = !requested
 		g.Subscribed = g.Subscribed && g.NeedsRepair() // leave the other groups' commits alone
 		if isLate && !requested {
-			rewinds.Undecided = append(rewinds.Undecided, g.Name)
+			undecided = append(undecided, g.Name)
 		} else {
 			allowed = append(allowed, g)
 		}
 	}
+	s.Admission.AwaitDecision(undecided)
 	return repair, allowed, err
 }
 
@@ -139,9 +142,9 @@ func (s *salvageRun) mayHaveConsumed(ctx context.Context, c group.Change, commit
 	return consumed || err != nil
 }
 
-func (s *salvageRun) describeRewinds(g group.Group, requested bool) []LateRewind {
+func (s *salvageRun) describeRewinds(g group.Group, late state.Offsets, requested bool) []LateRewind {
 	return lo.Map(slices.SortedFunc(maps.Keys(g.Affected), group.Key.Compare), func(key group.Key, _ int) LateRewind {
-		from, _ := s.State.Rewinds.Late.Get(key.PartitionID)
+		from, _ := late.Get(key.PartitionID)
 		until, found := s.lostUntil.Get(key.PartitionID)
 		log := s.Snapshot.LeaderLog(key.PartitionID)
 		return LateRewind{
@@ -156,9 +159,11 @@ func (s *salvageRun) describeRewinds(g group.Group, requested bool) []LateRewind
 
 // repairGroups rewinds the groups that the plan has shown, provided that this is still allowed.
 func (s *salvageRun) repairGroups(ctx context.Context, shown []string) error {
-	rewinds := &s.State.Rewinds
+	if late, _ := s.Admission.LateRewinds(); len(late) == 0 {
+		return nil
+	}
 	repair, groups, err := s.planRewinds(ctx)
-	if err != nil || len(rewinds.Late) == 0 {
+	if err != nil {
 		return err
 	}
 	unplanned, groups := lo.FilterReject(groups, func(g group.Group, _ int) bool {
@@ -169,11 +174,7 @@ func (s *salvageRun) repairGroups(ctx context.Context, shown []string) error {
 		return err
 	}
 
-	rewinds.Done = lo.Union(rewinds.Done, outcome.Done, s.SkipGroups)
-	if outcome.IsComplete() && len(unplanned)+len(rewinds.Undecided) == 0 {
-		*rewinds = state.Rewinds{}
-	}
+	s.Admission.FinishLate(slices.Concat(outcome.Done, s.SkipGroups), outcome.IsComplete() && len(unplanned) == 0)
 	// Store the progress even after an interruption, so that the next run does not ask for the same rewinds again.
-	s.Store.EditHold(func(h kafka.Hold) { delete(h, kafka.HeldGroups) })
 	return s.Store.Save(context.WithoutCancel(ctx))
 }

@@ -3,7 +3,6 @@ package salvage
 import (
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/samber/lo"
@@ -75,10 +74,7 @@ type GroupsPlan struct {
 func (s *salvageRun) plan(ctx context.Context) (plan *Plan, err error) {
 	s.State.Phase = state.Waiting
 	s.State.Running = nil
-	s.State.Rewinds.Postpone()
-	s.Store.EditHold(func(h kafka.Hold) {
-		maps.DeleteFunc(h, func(kind kafka.HoldKind, _ []string) bool { return kind != kafka.EvictedGroups })
-	})
+	s.Admission.Abandon()
 	s.requireRewinds(ctx)
 	s.unblocking = s.planUnblocking()
 

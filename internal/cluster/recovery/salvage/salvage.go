@@ -216,7 +216,7 @@ func (s *salvageRun) checkNoElectionDue() error {
 
 	// Only the failover can rewind groups under its hold. The salvage would end the hold, and make those rewinds late.
 	canResume := s.State.Outstanding(s.Snapshot, s.Store.Settled).DueElection(s.Snapshot) != nil
-	if canResume && len(s.State.Rewinds.Held) > 0 {
+	if canResume && s.Admission.HasPlanned() {
 		return advice.Refusef("an earlier command still holds clients for its repairs; resume it with %s", failover.Step())
 	}
 

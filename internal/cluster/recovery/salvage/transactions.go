@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"observer-patch/internal/cluster/health"
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/export"
@@ -24,11 +23,18 @@ func (s *salvageRun) transactionSearch(ctx context.Context, exports *exportResul
 	return search
 }
 
-// repairTransactions writes the markers that a failover could not write, following the coordinators' decisions.
+// repairTransactions finishes what a failover could not do for transactions, or what a loss without a failover needs:
+//
+//  1. It compares the open transactions with the coordinators' logs, which now include the exported records.
+//  2. It writes the markers of those that hang, following the coordinators' decisions.
+//  3. It fences the producers that could otherwise commit an incomplete transaction. They are held from step 1 on.
+//  4. It records what is left for a later run, such as the partitions that accept no writes.
 func (s *salvageRun) repairTransactions(ctx context.Context, exports *exportResult) error {
 	pending := &s.State.Transactions
 	hasNewDecisions := slices.ContainsFunc(exports.fresh.Segments, isTransactionState)
-	pending.MayHang = pending.MayHang || hasNewDecisions || len(pending.Unmarked)+len(pending.Unsearched) > 0
+	if hasNewDecisions || len(pending.Unmarked) > 0 || len(pending.Unsearched) > 0 {
+		pending.MayHang = true
+	}
 	if !pending.MayHang {
 		return nil
 	}
@@ -49,7 +55,7 @@ func (s *salvageRun) repairTransactions(ctx context.Context, exports *exportResu
 	if err := s.ConcludeTransactions(ctx, search, open, ended, producers, s.writesOffTransactions()); err != nil {
 		return err
 	}
-	s.Store.EditHold(func(h kafka.Hold) { delete(h, kafka.HeldTransactionalIDs) })
+	s.Admission.AdmitProducers(s.Snapshot)
 	return s.Store.Save(ctx)
 }
 

@@ -102,8 +102,8 @@ func (bound *boundState) lookUp(reference string) (d digest, valid bool) {
 // partitionOffsets returns pointers to all fields of type [Offsets].
 func (state *State) partitionOffsets() []*Offsets {
 	return []*Offsets{
-		&state.TruncationOffsets, &state.Epochs, &state.Unelected, &state.Rewinds.Held, &state.Rewinds.Late,
-		&state.Resume, &state.Transactions.Unsearched,
+		&state.TruncationOffsets, &state.Epochs, &state.Unelected, &state.Resume, &state.Transactions.Unsearched,
+		&state.Admission.rewinds.Planned, &state.Admission.rewinds.Late,
 	}
 }
 

@@ -2,7 +2,6 @@ package state
 
 import (
 	"context"
-	"maps"
 	"sync"
 	"time"
 
@@ -12,22 +11,59 @@ import (
 // renewalInterval leaves time for several attempts before a hold expires.
 const renewalInterval = kafka.HoldDuration / 6
 
-// Hold returns a copy of the hold that the next write stores.
-func (st *Store) Hold() kafka.Hold {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	return maps.Clone(st.hold)
+// hold is the part of an [Admission] that the brokers enforce. It is safe for concurrent use, because it is renewed in
+// the background.
+type hold struct {
+	mu sync.Mutex
+	// lists is what the next write makes the brokers hold. It begins as what an earlier run has left.
+	lists kafka.Hold
+	// now reads the brokers' clock, by which the stored hold ends at expiry.
+	now    func() time.Time
+	expiry time.Time
+	// wasInForce is set if the hold was in force at the last write or check. lapsed is set if it ended before the next.
+	wasInForce, lapsed bool
 }
 
-// EditHold changes the hold. The change takes effect with the next write.
-func (st *Store) EditHold(edit func(kafka.Hold)) {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-	edit(st.hold)
+func (h *hold) locked(use func(kafka.Hold)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	use(h.lists)
+}
+
+// updates returns the changes that store the hold. They renew it if it makes any client wait.
+func (h *hold) updates(stored kafka.Observers) kafka.ConfigUpdates {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	if h.lists.BlocksClients() {
+		return stored.HoldUpdates(h.lists, h.now().Add(kafka.HoldDuration))
+	}
+	return stored.HoldUpdates(h.lists, h.expiry)
+}
+
+// noteWrite records that a write has replaced the stored hold.
+func (h *hold) noteWrite(stored kafka.Observers) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	h.lapsed = h.lapsed || h.wasInForce && h.now().After(h.expiry)
+	_, h.expiry = stored.Hold()
+	h.wasInForce = h.now().Before(h.expiry)
+}
+
+// takeLapse reports whether no hold is in force, or whether one was renewed too late. It then forgets the latter.
+func (h *hold) takeLapse() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+
+	h.wasInForce = !h.now().After(h.expiry)
+	lapsed := h.lapsed || !h.wasInForce
+	h.lapsed = false
+	return lapsed
 }
 
 // SaveHold stores and renews the hold, without the state. It does not wait until all brokers know it, so use it only to
-// release clients. It does nothing before the run's first [Store.Save].
+// release clients. It does nothing before the run's first [Store.Save], and may be called concurrently with that.
 func (st *Store) SaveHold(ctx context.Context) error {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -36,14 +72,7 @@ func (st *Store) SaveHold(ctx context.Context) error {
 	if err != nil || st.owner != st.self {
 		return err
 	}
-	return st.send(ctx, stored, st.holdUpdates(stored))
-}
-
-func (st *Store) holdUpdates(stored kafka.Observers) kafka.ConfigUpdates {
-	if st.hold.BlocksClients() {
-		return stored.HoldUpdates(st.hold, st.now().Add(kafka.HoldDuration))
-	}
-	return stored.HoldUpdates(st.hold, st.expiry)
+	return st.send(ctx, stored, st.hold.updates(stored))
 }
 
 // KeepHold renews the hold until the returned function is called. Otherwise the hold expires, so that a killed
@@ -57,7 +86,7 @@ func (st *Store) KeepHold(ctx context.Context) (stop func()) {
 			case <-ctx.Done():
 				return
 			case <-time.After(renewalInterval):
-				_ = st.SaveHold(ctx) // HoldExpired reports the only consequence of an error
+				_ = st.SaveHold(ctx) // Admission.NoticeExpiry reports the only consequence of an error
 			}
 		}
 	})
@@ -65,14 +94,4 @@ func (st *Store) KeepHold(ctx context.Context) (stop func()) {
 		cancel()
 		wg.Wait()
 	}
-}
-
-// HoldExpired reports whether no hold is in force, or whether one was renewed too late since the previous call.
-func (st *Store) HoldExpired() bool {
-	st.mu.Lock()
-	defer st.mu.Unlock()
-
-	expired := st.renewedLate || st.now().After(st.expiry)
-	st.renewedLate, st.wasHeld = false, !st.now().After(st.expiry)
-	return expired
 }

@@ -49,12 +49,14 @@ func digestsWithOrders(id byte) digests {
 
 func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 	var state State
+	rewinds := &state.Admission.rewinds
 	fill(reflect.ValueOf(&state).Elem(), "orders")
+	fill(reflect.ValueOf(rewinds).Elem(), "orders")
 	// Clear the fields whose strings are not topic names. A new field of State must either be added to this list, or be
 	// handled by State.renamed.
 	for _, field := range []any{
-		&state.Phase, &state.Owner, &state.Exports, &state.Salvaged, &state.Rewinds.Done,
-		&state.Rewinds.Undecided, &state.Rewinds.Waiting, &state.TemporaryOverrides.Config, &state.MaxLag,
+		&state.Phase, &state.Owner, &state.Exports, &state.Salvaged, &rewinds.Done,
+		&rewinds.Undecided, &rewinds.Waiting, &state.TemporaryOverrides.Config, &state.MaxLag,
 	} {
 		reflect.ValueOf(field).Elem().SetZero()
 	}

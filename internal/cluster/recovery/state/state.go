@@ -20,7 +20,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery/export"
 	"observer-patch/internal/cluster/recovery/txn"
-	"observer-patch/internal/textutil"
 )
 
 // The names of the notes, which are documents that this tool stores in the cluster's default broker configuration.
@@ -96,7 +95,7 @@ type State struct {
 	// EarlierTopics holds the topics that existed at the first election of a group coordinator.
 	EarlierTopics TopicSet `json:"earlierTopics,omitempty"`
 
-	Rewinds      Rewinds      `json:"rewinds,omitzero"`
+	Admission    Admission    `json:"rewinds,omitzero"`
 	Transactions Transactions `json:"transactions,omitzero"`
 	Copies       Copies       `json:"copies,omitzero"`
 
@@ -110,55 +109,6 @@ type State struct {
 	// QuorumRecovered is set after 'quorum recover'. The lost site may then still be running with its own controller
 	// quorum.
 	QuorumRecovered bool `json:"-"`
-}
-
-// Rewinds is the remaining work on consumer groups.
-type Rewinds struct {
-	// Held and Late map each partition to the offset to which groups must be rewound. A rewind is held while no consumer
-	// can have read the partition's new records. A late rewind may repeat any number of them.
-	Held Offsets `json:"held,omitempty"`
-	Late Offsets `json:"offsets,omitempty"`
-	// Reelected is set if a held rewind is from an election that has been made, although a newer one is planned.
-	Reelected bool `json:"reelected,omitempty"`
-	// Admitted is set once the held rewinds have been made, except for the groups in Waiting, which have commits in open
-	// transactions.
-	Admitted bool     `json:"admitted,omitempty"`
-	Waiting  []string `json:"waiting,omitempty"`
-	// Done lists the groups that need no late rewind, and Undecided lists the groups that wait for the operator's
-	// decision.
-	Done      []string `json:"done,omitempty"`
-	Undecided []string `json:"undecided,omitempty"`
-}
-
-// OfUserTopics returns the held rewinds without those of Kafka's internal topics, which only mark an election.
-func (r *Rewinds) OfUserTopics() Offsets {
-	return lo.PickBy(r.Held, func(topic string, _ map[int32]int64) bool { return !textutil.IsInternal(topic) })
-}
-
-// AddLate makes the held rewinds late ones too, except for the given groups.
-func (r *Rewinds) AddLate(done []string) {
-	held := r.OfUserTopics()
-	if len(held) == 0 {
-		return
-	}
-	if len(r.Late) > 0 {
-		done = lo.Intersect(done, r.Done)
-	}
-	for id, offset := range held.All() {
-		r.Late.Lower(id, offset)
-	}
-	r.Done, r.Undecided = done, nil
-}
-
-// EndHold forgets the held rewinds.
-func (r *Rewinds) EndHold() { *r = Rewinds{Late: r.Late, Done: r.Done, Undecided: r.Undecided} }
-
-// Postpone turns the held rewinds that have not been made into late ones.
-func (r *Rewinds) Postpone() {
-	if !r.Admitted || len(r.Waiting) > 0 {
-		r.AddLate(nil)
-	}
-	r.EndHold()
 }
 
 // Transactions is the remaining work on transactions.
@@ -212,8 +162,7 @@ type Warnings struct {
 
 // RequireRewind records a late rewind for all groups beyond the given offset of a partition.
 func (state *State) RequireRewind(id kafka.PartitionID, offset int64) {
-	state.Rewinds.Late.Lower(id, offset)
-	state.Rewinds.Done = nil
+	state.Admission.requireLate(id, offset)
 	state.Resume.Lower(id, offset)
 }
 

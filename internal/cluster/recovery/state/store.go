@@ -32,15 +32,10 @@ type Store struct {
 	// which also removes any approvals that an interrupted run has left.
 	Approvals []kafka.TruncationApproval
 
-	// mu guards the remaining fields, so that the methods for the hold can be called concurrently with a write.
-	mu sync.Mutex
-	// hold is what the next write makes the brokers hold. It begins as the hold that an earlier run has left.
-	hold kafka.Hold
-	// now reads the brokers' clock, by which the stored hold ends at expiry.
-	now                  func() time.Time
-	expiry               time.Time
-	wasHeld, renewedLate bool
+	hold *hold
 
+	// mu serializes the writes, and guards the remaining fields.
+	mu     sync.Mutex
 	client *kafka.Client
 	topics digests
 	// written is the state note that this run wrote last. If the stored note is still the same, this run is still the
@@ -79,11 +74,10 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 		return nil, err
 	}
 
-	hold, expiry := s.HoldInForce()
+	lists, expiry := s.HoldInForce()
+	state.Admission.hold = &hold{lists: lists, now: s.BrokerTime, expiry: expiry}
 	return &Store{
-		hold:      hold,
-		now:       s.BrokerTime,
-		expiry:    expiry,
+		hold:      state.Admission.hold,
 		Findings:  findings,
 		State:     state,
 		Settled:   settled,
@@ -152,9 +146,7 @@ func (st *Store) send(ctx context.Context, stored kafka.Observers, updates kafka
 
 	after := stored.With(updates)
 	st.written = after.NoteConfigs(stateNote)
-	st.renewedLate = st.renewedLate || st.wasHeld && st.now().After(st.expiry)
-	_, st.expiry = after.Hold()
-	st.wasHeld = st.now().Before(st.expiry)
+	st.hold.noteWrite(after)
 	return nil
 }
 
@@ -172,7 +164,7 @@ func (st *Store) updates(stored kafka.Observers, state *State) (kafka.ConfigUpda
 
 	updates := stored.ApprovalUpdates(st.Approvals)
 	maps.Copy(updates, stored.FailoverUpdates(failovers))
-	maps.Copy(updates, st.holdUpdates(stored))
+	maps.Copy(updates, st.hold.updates(stored))
 	for name, content := range notes {
 		chunks, err := stored.NoteUpdates(name, content)
 		if err != nil {
@@ -301,7 +293,7 @@ func (st *Store) Check(s *kafka.Snapshot, record func(*State), config kafka.Conf
 	return s.Observers.CheckCapacity(updates)
 }
 
-// Clone returns a deep copy of the state, without its failovers.
+// Clone returns a deep copy of the state, without its failovers and its hold.
 func (state *State) Clone() (*State, error) {
 	document, err := json.Marshal(state)
 	if err != nil {

@@ -45,7 +45,7 @@ func TestStore(t *testing.T) {
 
 		second := openStore(t, c)
 
-		assert.Equal(t, first.State, second.State)
+		assert.Equal(t, lo.Must(first.State.Clone()), lo.Must(second.State.Clone()))
 		assert.Equal(t, first.Findings, second.Findings)
 		assert.Equal(t, first.Settled, second.Settled)
 	})
@@ -87,5 +87,6 @@ func TestCheckForeseesTheLimitOfZooKeeper(t *testing.T) {
 
 	assert.NoError(t, store.Check(s, record, nil, 1000))
 	assert.ErrorAs(t, store.Check(s, record, nil, 1<<20), new(*kafka.CapacityError))
-	assert.Empty(t, store.State.Rewinds, "a check changes nothing")
+	late, _ := store.State.Admission.LateRewinds()
+	assert.Empty(t, late, "a check changes nothing")
 }

@@ -19,21 +19,16 @@ import (
 	"observer-patch/internal/cluster/safety"
 )
 
-const (
-	// parallelism is the number of logs that are read concurrently.
-	parallelism = 16
-	// previousMarker reads a log backwards, in windows that grow from firstWindow to lastWindow offsets. It stops after
-	// maxSearched records.
-	firstWindow = 1 << 10
-	lastWindow  = 1 << 20
-	maxSearched = 1 << 22
-)
+// parallelism is the number of logs that are read concurrently.
+const parallelism = 16
 
 // Open describes an open transaction, and how to repair it. A transaction is open in a partition until the partition
 // contains its "marker", the control record that commits or aborts it.
 type Open struct {
 	Transaction
-	Outcome Outcome `json:"outcome"`
+	// TransactionalID is empty if the coordinators do not know the producer.
+	TransactionalID string  `json:"transactionalId,omitempty"`
+	Outcome         Outcome `json:"outcome"`
 	// Hanging is set if no coordinator will end the transaction correctly. [End] commits a hanging transaction if its
 	// outcome is [Committed], and aborts it otherwise.
 	Hanging bool `json:"hanging"`
@@ -58,6 +53,11 @@ type Open struct {
 // IsEmpty reports whether o describes a producer without an open transaction. [Search.Find] returns such an entry if
 // the coordinator has lost the producer's epoch.
 func (o Open) IsEmpty() bool { return o.FirstOffset < 0 }
+
+// MayBeTorn reports whether the transaction is aborted here although it may have been committed in other partitions.
+func (o Open) MayBeTorn() bool {
+	return !o.IsEmpty() && o.Outcome != Committed && (o.Interrupted || o.Hanging && o.Outcome == Unknown)
+}
 
 // decision is the content of the marker that [End] writes.
 type decision struct {
@@ -169,12 +169,17 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) ([]Ope
 		return nil, err
 	}
 
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelism)
-	for i := range open {
-		g.Go(func() error { return s.classify(ctx, ledger, &open[i]) })
+	pointers := lo.Map(open, func(_ Open, i int) *Open { return &open[i] })
+	err = concurrently(ctx, pointers, func(ctx context.Context, o *Open) error {
+		return s.classify(ctx, ledger.producers[o.ProducerID], o)
+	})
+	if err != nil {
+		return nil, err
 	}
-	err = g.Wait()
+	byProducer := lo.PartitionBy(pointers, func(o *Open) int64 { return o.ProducerID })
+	err = concurrently(ctx, byProducer, func(ctx context.Context, own []*Open) error {
+		return s.findLostCommit(ctx, ledger.producers[own[0].ProducerID], own)
+	})
 	for i, o := range open {
 		open[i].Interrupted = s.isInterrupted(ledger.producers[o.ProducerID], o)
 	}
@@ -195,8 +200,8 @@ func (s Search) isTruncated(id kafka.PartitionID) bool {
 }
 
 // classify compares an open transaction with its coordinator's records, and fills in its outcome and whether it hangs.
-func (s Search) classify(ctx context.Context, ledger *Ledger, o *Open) error {
-	h := ledger.producers[o.ProducerID]
+func (s Search) classify(ctx context.Context, h *history, o *Open) error {
+	o.TransactionalID = h.id
 	markerFollows := h.active != nil && h.active.partitions[o.PartitionID]
 	if markerFollows && h.markerEpoch < int(o.ProducerEpoch) {
 		o.Stuck = h.id
@@ -216,11 +221,11 @@ func (s Search) classify(ctx context.Context, ledger *Ledger, o *Open) error {
 		}
 	}
 
-	if err := s.readBeginning(ctx, &o.Transaction); err != nil {
-		return fmt.Errorf("read the open transaction at offset %d of %s: %w", o.FirstOffset, o.PartitionID, err)
+	if err := s.readBeginning(ctx, h, &o.Transaction); err != nil {
+		return err
 	}
 
-	o.Outcome = ledger.Outcome(o.Transaction)
+	o.Outcome = h.outcome(o.Transaction)
 	coordinatorKnown := len(h.attempts) > 0 || s.IsComplete()
 	o.Hanging = coordinatorKnown && !h.isActive(o.Transaction)
 	return nil
@@ -262,8 +267,16 @@ func (s Search) Read(ctx context.Context, id kafka.PartitionID, from int64, visi
 	return log.Read(ctx, from, log.End, visit)
 }
 
-// readBeginning sets the fields that a [Ledger] needs to distinguish t from the producer's other transactions.
-func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
+// readBeginning sets the fields that distinguish t from the other transactions in its producer's history.
+func (s Search) readBeginning(ctx context.Context, h *history, t *Transaction) (err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("read the transaction at offset %d of %s: %w", t.FirstOffset, t.PartitionID, err)
+		}
+	}()
+	if t.previous.isAll || len(t.previous.markers) > 0 {
+		return nil
+	}
 	log, err := s.openLog(ctx, t.PartitionID)
 	if err != nil {
 		return err
@@ -278,23 +291,31 @@ func (s Search) readBeginning(ctx context.Context, t *Transaction) error {
 		return err
 	}
 
-	t.Previous, err = previousMarker(ctx, log, t.ProducerID, t.FirstOffset)
+	t.previous, err = s.readTrail(ctx, log, t.ProducerID, t.FirstOffset, func(previous trail) bool {
+		t.previous = previous
+		outcome := h.outcome(*t)
+		return outcome == Committed || outcome == Aborted || len(h.identify(*t)) == 1 || previous.hasWholeSeries()
+	})
 	return err
 }
 
 // eachCoordinator concurrently visits the partitions of [StateTopic] for which [Search.Source] returns a broker.
 func (s Search) eachCoordinator(ctx context.Context, visit func(context.Context, kafka.PartitionID) error) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(parallelism)
-	for _, id := range s.coordinators() {
-		if s.Source(id) != kafka.None {
-			g.Go(func() error { return visit(ctx, id) })
-		}
-	}
-	if err := g.Wait(); err != nil {
+	readable := lo.Filter(s.coordinators(), func(id kafka.PartitionID, _ int) bool { return s.Source(id) != kafka.None })
+	if err := concurrently(ctx, readable, visit); err != nil {
 		return fmt.Errorf("read %s: %w", StateTopic, err)
 	}
 	return nil
+}
+
+// concurrently visits all items, and stops at the first error.
+func concurrently[T any](ctx context.Context, items []T, visit func(context.Context, T) error) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(parallelism)
+	for _, item := range items {
+		g.Go(func() error { return visit(ctx, item) })
+	}
+	return g.Wait()
 }
 
 // IsComplete reports whether [Search.Source] returns a broker for every partition of [StateTopic].
@@ -316,54 +337,6 @@ func (s Search) Ledger(ctx context.Context, producers []int64) (*Ledger, error) 
 		err = s.Lost(ledger.reader(true, math.MaxInt64))
 	}
 	return ledger, err
-}
-
-// previousMarker returns the producer's last marker before the given offset. The result is unknown if there is no
-// marker within about four million records.
-func previousMarker(
-	ctx context.Context, log *kafka.ReplicaLog, producer, offset int64,
-) (marker kafka.Value[Marker], err error) {
-	until := min(offset, log.End)
-	searched := 0
-	for window := int64(firstWindow); searched < maxSearched && until > log.Start; window = min(4*window, lastWindow) {
-		found := false
-		from := until - window
-		err = log.Read(ctx, from, until, func(b recordbatch.Batch) (err error) {
-			searched += int(b.Header.NumRecords)
-			if b.Is(recordbatch.Control) && b.Header.ProducerID == producer {
-				found = true
-				marker, err = MarkerOf(b)
-			}
-			return err
-		})
-		if found || err != nil {
-			break
-		}
-		until = from
-	}
-	return marker, err
-}
-
-// MarkerOf decodes a control batch. The result is unknown if compaction has emptied it.
-func MarkerOf(b recordbatch.Batch) (marker kafka.Value[Marker], err error) {
-	records, err := b.Records()
-	if err != nil || len(records) == 0 {
-		return marker, err
-	}
-
-	var key kmsg.ControlRecordKey
-	var value kmsg.EndTxnMarker
-	if err := cmp.Or(key.ReadFrom(records[0].Key), value.ReadFrom(records[0].Value)); err != nil {
-		return marker, fmt.Errorf("%w: marker at offset %d: %w", recordbatch.ErrCorrupt, b.BaseOffset, err)
-	}
-
-	return kafka.Known(Marker{
-		Time:             b.Header.MaxTimestamp,
-		Committed:        key.Type == kmsg.ControlRecordKeyTypeCommit,
-		ProducerEpoch:    b.Header.ProducerEpoch,
-		LeaderEpoch:      b.Header.PartitionLeaderEpoch,
-		CoordinatorEpoch: value.CoordinatorEpoch,
-	}), nil
 }
 
 // describe asks one broker for the open transactions of its replicas (KIP-664). The result also contains an entry for

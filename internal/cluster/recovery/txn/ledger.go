@@ -36,19 +36,6 @@ const (
 	Unknown Outcome = "unknown"
 )
 
-// maxSkewMs is how far the clocks of a coordinator and of a partition's leader may differ.
-const maxSkewMs = 1000
-
-// Marker is the control record that commits or aborts a transaction in a partition.
-type Marker struct {
-	// Time is in Unix milliseconds, by the leader's clock.
-	Time          int64
-	Committed     bool
-	ProducerEpoch int16
-	// LeaderEpoch is the partition's leader epoch. CoordinatorEpoch is the epoch of the coordinator that sent the marker.
-	LeaderEpoch, CoordinatorEpoch int32
-}
-
 // Transaction is a transaction without a marker, as one partition knows it.
 type Transaction struct {
 	kafka.PartitionID
@@ -59,9 +46,9 @@ type Transaction struct {
 	LeaderEpoch int32 `json:"-"`
 	// FirstOfEpoch is set if the transaction contains the first records of its producer epoch in the partition.
 	FirstOfEpoch bool `json:"-"`
-	// Previous is the marker of the producer's previous transaction in the partition. It distinguishes transactions
-	// that share a producer epoch.
-	Previous kafka.Value[Marker] `json:"-"`
+
+	// previous holds the producer's markers before FirstOffset. They distinguish transactions that share a producer epoch.
+	previous trail
 }
 
 // Count returns the number of transactions, of which each can be listed for several partitions. It is a lower bound,
@@ -80,9 +67,13 @@ func Count(all []Transaction) (count int) {
 // Is reports whether both values describe the same transaction, possibly at different times.
 func (t Transaction) Is(other Transaction) bool { return t.key() == other.key() }
 
-// key returns a copy with only the fields that identify the transaction.
-func (t Transaction) key() Transaction {
-	return Transaction{PartitionID: t.PartitionID, ProducerID: t.ProducerID, FirstOffset: t.FirstOffset}
+type transactionKey struct {
+	kafka.PartitionID
+	producerID, firstOffset int64
+}
+
+func (t Transaction) key() transactionKey {
+	return transactionKey{t.PartitionID, t.ProducerID, t.FirstOffset}
 }
 
 // attempt is a transaction as recorded in the coordinator's log, whereas a [Transaction] comes from a data partition.
@@ -305,8 +296,9 @@ func (a *attempt) decide(state kmsg.TransactionState, record origin) (complete b
 
 // Outcome returns the coordinator's decision on t. If t matches several transactions in the coordinator's log, a
 // decision is returned only if they all agree.
-func (l *Ledger) Outcome(t Transaction) Outcome {
-	h := l.producers[t.ProducerID]
+func (l *Ledger) Outcome(t Transaction) Outcome { return l.producers[t.ProducerID].outcome(t) }
+
+func (h *history) outcome(t Transaction) Outcome {
 	outcomes := lo.Uniq(lo.Map(h.identify(t), func(a *attempt, _ int) Outcome { return h.outcomeOf(a, t) }))
 	switch {
 	case len(outcomes) == 1 && outcomes[0] != Unknown:
@@ -344,9 +336,8 @@ func (h *history) isSame(a *attempt, t Transaction) bool {
 		return h.createdIn == kafka.Known(a.first.coordinatorEpoch)
 	}
 
-	sameLeader := t.LeaderEpoch == t.Previous.Value.LeaderEpoch
-	sameCoordinator := a.first.coordinatorEpoch == t.Previous.Value.CoordinatorEpoch
-	return t.Previous.Known && sameLeader && sameCoordinator
+	previous, found := lo.First(t.previous.markers)
+	return found && t.LeaderEpoch == previous.LeaderEpoch && a.first.coordinatorEpoch == previous.CoordinatorEpoch
 }
 
 // willEnd reports whether the coordinator is going to write a marker that ends t. The marker may be meant for a later
@@ -363,25 +354,24 @@ func (h *history) isActive(t Transaction) bool {
 // identify returns every attempt that could be t. The result is never empty. A nil element means that t could be an
 // attempt that is missing from the coordinator's log.
 //
-// Each attempt writes a marker to each of its partitions, so t is the first attempt after t's previous marker. Within
-// one producer epoch, that attempt can only be found by comparing the timestamps of two brokers.
+// Each attempt writes a marker to each of its partitions, so t is the first attempt after t's previous marker. See
+// markers.go for how that attempt is found within one producer epoch.
 func (h *history) identify(t Transaction) []*attempt {
 	unrecorded := []*attempt{nil}
 	if h == nil {
 		return unrecorded
 	}
 
-	all := slices.SortedFunc(maps.Values(h.attempts), inLogOrder)
-	candidates := lo.Filter(all, func(a *attempt, _ int) bool { return a.matches(t) })
+	candidates := h.attemptsOn(t.PartitionID, t.ProducerEpoch)
 	if len(candidates) == 0 {
 		return unrecorded
 	}
 
 	// Look for a previous marker even if t contains the first records of its producer epoch. An earlier attempt in the
 	// same epoch may have written a marker without any records.
-	marker := t.Previous.Value
-	hasPredecessor := t.Previous.Known && marker.ProducerEpoch == t.ProducerEpoch && !candidates[0].ownsEpoch
-	complete := h.completeFrom <= int(t.ProducerEpoch)
+	marker, found := lo.First(t.previous.markers)
+	hasPredecessor := found && marker.ProducerEpoch == t.ProducerEpoch && !candidates[0].ownsEpoch
+	complete := h.isCompleteFor(t.ProducerEpoch)
 	switch {
 	case !hasPredecessor && t.FirstOfEpoch && complete:
 		return candidates[:1]
@@ -389,38 +379,51 @@ func (h *history) identify(t Transaction) []*attempt {
 		return unrecorded
 	}
 
-	possible := successors(marker, candidates)
+	possible := successors(t.previous, candidates, complete)
 	if !complete && candidates[0].mayFollow(marker) { // the marker's attempt may have been compacted away
 		possible = append(possible, candidates[0])
 	}
 
-	mayBeCompacted := !complete && all[0].mayFollow(marker)
+	mayBeCompacted := !complete && slices.MinFunc(lo.Values(h.attempts), inLogOrder).mayFollow(marker)
 	if mayBeCompacted || len(possible) == 0 {
 		return append(possible, nil)
 	}
 	return possible
 }
 
-// successors finds each attempt that may have written the marker, and returns the attempts that directly follow them.
-// The successor of the last attempt is nil, which represents an attempt that the coordinator may have lost.
-func successors(marker Marker, attempts []*attempt) (next []*attempt) {
-	precedes := func(a *attempt) bool { return a.mayHaveWritten(marker) }
-	if !slices.ContainsFunc(attempts, precedes) {
+// attemptsOn returns the attempts of a producer epoch that include a partition, in order.
+func (h *history) attemptsOn(id kafka.PartitionID, epoch int16) []*attempt {
+	all := slices.SortedFunc(maps.Values(h.attempts), inLogOrder)
+	return lo.Filter(all, func(a *attempt, _ int) bool { return a.epoch == epoch && a.partitions[id] })
+}
+
+// isCompleteFor reports whether compaction has removed no attempt of a producer epoch.
+func (h *history) isCompleteFor(epoch int16) bool { return h.completeFrom <= int(epoch) }
+
+// successors finds each attempt that may have written the newest marker, and returns the attempts that directly follow
+// them. A nil element represents an attempt that the coordinator may have lost.
+func successors(previous trail, attempts []*attempt, isComplete bool) (next []*attempt) {
+	marker := previous.markers[0]
+	writers := previous.writers(attempts, isComplete)
+	if !slices.ContainsFunc(attempts, func(a *attempt) bool { return a.mayHaveWritten(marker) }) {
 		// No attempt matches the marker, so assume that this tool wrote it in an earlier recovery. The marker can then
 		// belong to any attempt that started before it.
-		precedes = func(a *attempt) bool { return a.start <= marker.Time+maxSkewMs }
+		for i, a := range attempts {
+			if a.start <= marker.Time+maxSkewMs {
+				writers = append(writers, i)
+			}
+		}
 	}
 
-	for i, a := range attempts {
+	for _, i := range writers {
 		switch {
-		case !precedes(a):
-		case i == len(attempts)-1:
+		case i >= len(attempts)-1:
 			next = append(next, nil)
 		case attempts[i+1].mayFollow(marker):
 			next = append(next, attempts[i+1])
 		}
 	}
-	return next
+	return lo.Uniq(next)
 }
 
 // inLogOrder orders attempts by their position in the coordinator's log. Timestamps are unreliable, because a clock can
@@ -430,14 +433,4 @@ func inLogOrder(a, b *attempt) int {
 		cmp.Compare(a.first.coordinatorEpoch, b.first.coordinatorEpoch),
 		cmp.Compare(a.first.offset, b.first.offset),
 	)
-}
-
-// mayFollow reports whether the attempt can have begun after a marker.
-func (a *attempt) mayFollow(marker Marker) bool { return a.start >= marker.Time-maxSkewMs }
-
-func (a *attempt) mayHaveWritten(marker Marker) bool {
-	endedOtherwise := a.decided != 0 && (a.outcome == Committed) != marker.Committed
-	isEarlier := a.completed != 0 && a.completed < marker.Time-maxSkewMs
-	isLater := cmp.Or(a.decided, a.start) > marker.Time+maxSkewMs || a.first.coordinatorEpoch > marker.CoordinatorEpoch
-	return !endedOtherwise && !isEarlier && !isLater
 }

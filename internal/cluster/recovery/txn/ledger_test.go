@@ -75,7 +75,7 @@ func add(t *testing.T, read func(recordbatch.Batch) error, offset int64, logs ..
 
 // after returns a transaction whose previous marker has the given time and outcome, and the same producer epoch.
 func after(time int64, outcome Outcome) Transaction {
-	return Transaction{Previous: kafka.Known(Marker{Time: time, Committed: outcome == Committed})}
+	return Transaction{previous: trail{markers: []Marker{{Time: time, Committed: outcome == Committed}}}}
 }
 
 func TestOutcome(t *testing.T) {
@@ -188,7 +188,7 @@ func TestALostCommitNeedsTheSameLeaders(t *testing.T) {
 			add(t, ledger.reader(true, math.MaxInt64), 3, ended(3000, Committed))
 
 			open := Transaction{PartitionID: orders, ProducerID: producer, LeaderEpoch: test.leader}
-			open.Previous = kafka.Known(Marker{Time: 160, Committed: true, CoordinatorEpoch: test.coordinator})
+			open.previous.markers = []Marker{{Time: 160, Committed: true, CoordinatorEpoch: test.coordinator}}
 			require.Equal(t, test.want, ledger.Outcome(open))
 		})
 	}
@@ -197,7 +197,7 @@ func TestALostCommitNeedsTheSameLeaders(t *testing.T) {
 func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 	initialized := []record{{state: kmsg.TransactionStateEmpty, start: -1}}
 	firstRecordsAfter := func(time int64, outcome Outcome) Transaction {
-		return Transaction{FirstOfEpoch: true, Previous: after(time, outcome).Previous}
+		return Transaction{FirstOfEpoch: true, previous: after(time, outcome).previous}
 	}
 	tests := []struct {
 		name      string

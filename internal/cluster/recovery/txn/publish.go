@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/samber/lo"
 
@@ -78,7 +77,7 @@ func (s Search) FindPublished(
 			continue
 		}
 
-		marker, commits, err := s.findMarker(ctx, &t)
+		marker, commits, err := s.findMarker(ctx, t)
 		switch {
 		case err != nil:
 			return nil, nil, fmt.Errorf("read the transaction at offset %d of %s: %w", t.FirstOffset, t.PartitionID, err)
@@ -98,25 +97,29 @@ func (s Search) FindPublished(
 		return nil, nil, err
 	}
 
-	rightly := func(p Published) bool { return ledger.Outcome(p.Transaction) == Committed }
-	return slices.DeleteFunc(published, rightly), open, nil
+	var wrongly []Published
+	for _, p := range published {
+		if err := s.readBeginning(ctx, ledger.producers[p.ProducerID], &p.Transaction); err != nil {
+			return nil, nil, err
+		}
+		if ledger.Outcome(p.Transaction) != Committed {
+			wrongly = append(wrongly, p)
+		}
+	}
+	return wrongly, open, nil
 }
 
-// findMarker returns the offset of the marker that ended a transaction. If the marker is a commit, it also fills in the
-// fields of t that a [Ledger] needs.
-func (s Search) findMarker(ctx context.Context, t *Transaction) (offset kafka.Value[int64], commits bool, err error) {
+// findMarker returns the offset of the marker that ended a transaction, and whether it is a commit.
+func (s Search) findMarker(ctx context.Context, t Transaction) (offset kafka.Value[int64], commits bool, err error) {
 	var marker kafka.Value[Marker]
-	err = s.ReadTransaction(ctx, *t, func(b recordbatch.Batch) (err error) {
+	err = s.ReadTransaction(ctx, t, func(b recordbatch.Batch) (err error) {
 		if b.Is(recordbatch.Control) {
 			offset = kafka.Known(b.BaseOffset)
 			marker, err = MarkerOf(b)
 		}
 		return err
 	})
-	if err != nil || !marker.Value.Committed {
-		return offset, false, err
-	}
-	return offset, true, s.readBeginning(ctx, t)
+	return offset, marker.Value.Committed, err
 }
 
 // ReadTransaction visits the batches of a transaction, up to and including its marker.

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 import pathlib
 import sys
 import threading
@@ -14,6 +15,7 @@ BOOTSTRAP = sys.argv[1]
 DIR = pathlib.Path(sys.argv[2])
 HISTORY = open(DIR / "history", "ab", buffering=0)
 TOPICS = ["orders", "debits", "credits"]
+PAUSES = {"every10ms": 0.01, "every100ms": 0.1}
 
 # Behind a silent link, the clients try the unreachable brokers in turn. aiokafka would wait 40 s for each request or
 # connection, and librdkafka 30 s for each connection.
@@ -57,10 +59,30 @@ def librdkafka_transfer(name):
         time.sleep(2)
 
 
-def librdkafka_consume(name):
+def librdkafka_fast_transfer(name, pause):
+    producer = confluent_kafka.Producer({**LIBRDKAFKA, "transactional.id": name})
+    producer.init_transactions()
+    for count in itertools.count(1):
+        time.sleep(pause)
+        while not (DIR / "fast").exists():
+            time.sleep(0.1)
+        value = f"{name}:{now()}"
+        producer.begin_transaction()
+        for topic in "fast-debits", "fast-credits":
+            producer.produce(topic, value)
+        if count % 5 == 0:
+            producer.flush()
+            log(name, "canceled", value)
+            producer.abort_transaction()
+        else:
+            producer.commit_transaction()
+            log(name, "committed", value)
+
+
+def librdkafka_consume(name, topics):
     config = {**LIBRDKAFKA, "group.id": name, "isolation.level": "read_committed"}
     with contextlib.closing(confluent_kafka.Consumer(config)) as consumer:
-        consumer.subscribe(TOPICS)
+        consumer.subscribe(topics)
         while True:
             record = consumer.poll(1)
             if record is None:
@@ -108,15 +130,17 @@ async def aiokafka_consume(name, topics):
 
 def run(client, role, name):
     transfers = role in ("slow", "steady")
-    topics = ["orders"] if role == "busy" else TOPICS
+    topics = {"busy": ["orders"], "shared": TOPICS + ["quiet", "empty"]}.get(role, TOPICS)
     while True:
         try:
             if client == "aiokafka":
                 asyncio.run(aiokafka_transfer(name) if transfers else aiokafka_consume(name, topics))
+            elif role in PAUSES:
+                librdkafka_fast_transfer(name, PAUSES[role])
             elif transfers:
                 librdkafka_transfer(name)
             else:
-                librdkafka_consume(name)
+                librdkafka_consume(name, topics)
         except (Exception, asyncio.CancelledError) as error:
             log(name, "failed", repr(error))
         time.sleep(1)

@@ -145,7 +145,8 @@ public class HoldRulesTest {
         partitions=__consumer_offsets:3,  JoinGroup,                       COORDINATOR_LOAD_IN_PROGRESS
         partitions=__consumer_offsets:7,  JoinGroup,                       NONE
         evicted=g,                        OffsetCommit,                    UNKNOWN_MEMBER_ID
-        evicted=g groups=g,               TxnOffsetCommit,                 UNKNOWN_MEMBER_ID
+        evicted=g groups=g,               TxnOffsetCommit,                 COORDINATOR_LOAD_IN_PROGRESS
+        evicted=g,                        TxnOffsetCommit,                 NONE
         evicted=g,                        member's OffsetCommit,           NONE
         evicted=g,                        member's TxnOffsetCommit,        NONE
         evicted=g,                        JoinGroup,                       NONE

@@ -1,0 +1,77 @@
+package recovery_test
+
+import (
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/cluster/recovery"
+	"observer-patch/internal/cluster/recovery/failover"
+	"observer-patch/internal/cluster/recovery/group"
+	"observer-patch/test/fakekafka"
+)
+
+// withQuietTopics adds the topics "empty" and "quiet". The second has three records from offset 2 on, in which no group
+// has a commit.
+func withQuietTopics(t *testing.T, test func(c *sites)) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic("empty", 1, []int32{1, 2, 3, 4})
+		c.CreateTopic("quiet", 1, []int32{1, 2, 3, 4})
+		c.Write("quiet", 5)
+		c.DeleteRecords("quiet", 2)
+		test(c)
+	})
+}
+
+func (c *sites) joinQuietTopics(spec fakekafka.ConsumerSpec) *fakekafka.Consumer {
+	spec.Topics, spec.CommitsOnlyRead = []string{orders, "empty", "quiet"}, true
+	consumer := c.NewConsumer(spec)
+	consumer.Poll()
+	return consumer
+}
+
+func TestAGroupSkipsNothingWhereItHasNoCommit(t *testing.T) {
+	for name, consumerProtocol := range map[string]bool{"classic": false, "consumer": true} {
+		t.Run(name, func(t *testing.T) {
+			withQuietTopics(t, func(c *sites) {
+				consumer := c.joinQuietTopics(fakekafka.ConsumerSpec{Group: "billing", ConsumerProtocol: consumerProtocol})
+				c.write(1)
+				consumer.Poll()
+				require.NoError(c.t, consumer.Commit())
+				c.killEast()
+
+				retained := func(changes []group.Change) int64 {
+					return lo.SumBy(changes, func(c group.Change) int64 { return c.Retained })
+				}
+				dryRun := failover.Options{Options: recovery.Options{DryRun: true}, Fenced: true}
+				assert.EqualValues(c.t, 3, retained(c.run(toWest(dryRun)).Groups))
+
+				result := c.run(toWest(fenced))
+				written := append(c.Write("empty", 2), c.Write("quiet", 2)...)
+
+				assert.Subset(c.t, recordsOf(consumer.Poll()), written)
+				assert.Empty(c.t, result.UnprotectedGroups)
+				assert.EqualValues(c.t, 3, retained(result.Groups))
+				for _, event := range c.events {
+					if proposal, isProposal := event.(failover.Proposal); isProposal {
+						assert.EqualValues(c.t, 3, retained(proposal.Groups.Offsets))
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestAGroupWithoutAnyCommitIsOnlyNamed(t *testing.T) {
+	withQuietTopics(t, func(c *sites) {
+		c.joinQuietTopics(fakekafka.ConsumerSpec{Group: "billing"})
+		c.killEast()
+
+		dryRun := failover.Options{Options: recovery.Options{DryRun: true}, Fenced: true}
+		assert.Equal(c.t, []string{"billing"}, c.run(toWest(dryRun)).UnprotectedGroups)
+		assert.Equal(c.t, []string{"billing"}, c.run(toWest(fenced)).UnprotectedGroups)
+		assert.EqualValues(c.t, -1, c.CommittedOffset("billing", "quiet", 0))
+	})
+}
