@@ -370,7 +370,7 @@ public class PartitionTest extends PartitionFixture {
         withReplicaManager(replicas -> {
             Map<String, String> node = describeAll("observer.state.node");
             node.remove("node.file");
-            assertEquals(Map.of("node.profile", "full"), node);
+            assertEquals(Map.of("node.profile", "full", "node.problem", ""), node);
         });
     }
 
@@ -522,7 +522,7 @@ public class PartitionTest extends PartitionFixture {
         fetch(105);
         fetch(106, 3, 0);
         withReplicaManager(replicas -> assertEquals(Map.of("Count", 3, "InIsrCount", 1, "CaughtUpCount", 2,
-            "MaxLagRecords", 7, "MaxLagMs", 60_000, "DivergedCount", 0, "SavedBytes", 0,
+            "MaxLagRecords", 7, "MaxLagMs", 60_000, "DivergedCount", 0, "SavedBytes", 0, "ListedInFile", 0,
             "PatchGeneration", Integer.getInteger("observer.generation")),
             gauges()));
         assertEquals(Map.of(), gauges(), "removed on shutdown");
