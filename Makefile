@@ -35,10 +35,10 @@ list-targets = sed -n 's/^\#\# //p' $(1) | awk -F ': ' '{ printf "%-18s %s\n", $
 
 .PHONY: kafka build quick test test-ci test-race test-all lint update bench docs evidence release clean help
 
-## kafka: build the patched jars of a Kafka version into dist/ (make kafka VERSION=4.1.0)
+## kafka: build the patched jars of a Kafka version into dist/ (make kafka VERSION=4.1.0 ARGS=--profile=full)
 kafka: build
 	$(TOOL) apply --version '$(VERSION)' --install-gradle 'ci/prerequisites own-gradle' $(ARGS)
-	@echo 'The programs are in bin/. Read docs/operate/tutorial.md, or docs/ship/minimal-profile.md for the minimal profile.' >&2
+	@echo 'The programs are in bin/. README.md has the next steps.' >&2
 
 ## build: observer-patch and observerctl, in bin/
 # Programs that 'make binary-ARCH' has built are kept up to date, so that an image never gets an older observerctl.

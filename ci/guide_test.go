@@ -116,8 +116,8 @@ func TestGuideAirGap(t *testing.T) {
 	// The expected output depends on whether outputs.lock has digests for this machine's JDK.
 	current, err := evidence.ReadCurrent(os.DirFS(".."))
 	require.NoError(t, err)
-	if current.Locks("4.1.0-kraft", maventest.JDK(t).Major) {
+	if current.Locks("4.1.0-kraft-minimal", maventest.JDK(t).Major) {
 		assert.NotContains(t, out, "unlocked", "the jars are those of outputs.lock")
 	}
-	assert.FileExists(t, filepath.Join(isolated, "dist", "4.1.0-kraft", "kafka_2.13-4.1.0.jar"))
+	assert.FileExists(t, filepath.Join(isolated, "dist", "4.1.0-kraft-minimal", "kafka_2.13-4.1.0.jar"))
 }

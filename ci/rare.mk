@@ -79,8 +79,8 @@ scenarios: build build-lab
 	$(ON_TMPFS) $(LAB) run S1 S2 S3 S4 S5 S6 S7 S8 --version $(VERSION) --dist bin/scenarios-dist \
 	  --out bin/scenarios $(ARGS)
 
-## lab: all fault scenarios on all TARGETS, in about three hours (make lab TARGETS=3.9.2-zk EVIDENCE=bin/evidence)
-TARGETS ?= 4.1.0-kraft 4.1.0-kraft-minimal 4.3.1-kraft 3.9.2-kraft 3.9.2-zk 3.7.1-zk 3.7.1-zk-minimal
+## lab: all fault scenarios on all TARGETS, in about three hours (make lab TARGETS=3.9.2-zk-full EVIDENCE=bin/evidence)
+TARGETS ?= 4.1.0-kraft-full 4.1.0-kraft-minimal 4.3.1-kraft-full 3.9.2-kraft-full 3.9.2-zk-full 3.7.1-zk-full 3.7.1-zk-minimal
 lab: build-lab
 	$(ON_TMPFS) $(LAB) record $(TARGETS) --out "$(EVIDENCE)"
 

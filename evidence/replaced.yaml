@@ -24,13 +24,13 @@
     (0.960 to 0.998) without observers, and 0.990 with one.
   action: The profile was corrected. The next run, on the same jars, measured 0.993 without observers.
 
-- run: S16 on 3.9.2-zk
+- run: S16 on 3.9.2-zk-full
   cause: >-
     A broker reconnected while ZooKeeper was restarting, and hung until its session had expired. The scenario had
     already gone on, and its next configuration change failed.
   action: The lab now waits for the brokers' sessions after such a restart. The run was repeated.
 
-- run: S20 on 3.9.2-zk
+- run: S20 on 3.9.2-zk-full
   cause: >-
     `failover` made its plan in the second in which a new controller was still removing the lost replicas from the ISR.
     It saw the leader epoch rise, elected nothing, and asked to be run again.
@@ -40,7 +40,7 @@
   cause: Its test failed with an exception instead of an assertion, which does not count.
   action: The test now asserts that there is no exception. All mutants were repeated.
 
-- run: S29 on 3.9.2-kraft
+- run: S29 on 3.9.2-kraft-full
   cause: >-
     A defect of the tool. `failover` reordered the replicas, so that the longer log would win, and checked its plan on a
     broker that did not know the new order yet. It elected nothing, and asked to be run again.
@@ -63,7 +63,7 @@
   cause: Its producer never began, because the experiment's transaction timeout was above `transaction.max.timeout.ms`.
   action: It now has the default timeout. The run was repeated.
 
-- run: S25 on 4.1.0-kraft
+- run: S25 on 4.1.0-kraft-full
   cause: >-
     Writes paused for 5.0 s, and the limit is 2 s. The observer had joined the ISR after 0.2 s, but one write was
     waiting for replication when the leader's log directory failed. Kafka answers such a write only when it times out,

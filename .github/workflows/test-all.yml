@@ -39,9 +39,9 @@ jobs:
           - test-exhaustive
           - test-fuzz
           # These are not part of 'make test-all'.
-          - lab EVIDENCE=bin/evidence TARGETS=4.1.0-kraft
-          - lab EVIDENCE=bin/evidence TARGETS=3.9.2-kraft
-          - lab EVIDENCE=bin/evidence TARGETS=3.9.2-zk
+          - lab EVIDENCE=bin/evidence TARGETS=4.1.0-kraft-full
+          - lab EVIDENCE=bin/evidence TARGETS=3.9.2-kraft-full
+          - lab EVIDENCE=bin/evidence TARGETS=3.9.2-zk-full
           - evidence-minimal EVIDENCE=bin/evidence
           - experiment-exactly-once experiment-mirrormaker
           - test-upstream ARGS=-every-release TIMEOUT=2h

@@ -1,5 +1,7 @@
 # yaml-language-server: $schema=observer-patch.schema.json
 kafka: 4.3.1
+# The default profile is minimal. For the truncation guard and the site failover:
+# profile: full
 # Kafka's own Gradle build must succeed. If your network blocks Gradle's hosts, use the generated build:
 # source: maven
 # patches:
@@ -12,6 +14,7 @@ image:
   tarball: upstream/kafka.tgz
   sha512: PASTE-UPSTREAMS-SHA512
   platforms: [linux/arm64]
+  out: dist/image.tar
   push: 111122223333.dkr.ecr.us-east-1.amazonaws.com/kafka:4.3.1-observer
 tarball:
   base: upstream/kafka.tgz

@@ -18,7 +18,7 @@ const (
 // without importing them. A test checks that the lists match the command trees.
 var commandsOf = map[string][]string{
 	Builder: {
-		"versions", "apply", "generate", "verify", "image", "tarball", "release",
+		"versions", "apply", "generate", "verify", "image", "tarball", "smoke", "release",
 		"install", "rollback", "doctor", "demo", "check", "sentinel", "anchors",
 	},
 	Observerctl: {

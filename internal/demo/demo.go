@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/internal/localkafka/traffic"
 	"observer-patch/internal/upstream/versions"
 )
 
@@ -65,11 +66,11 @@ func Run(ctx context.Context, opt Options) (err error) {
 	if err := d.createTopic(ctx); err != nil {
 		return err
 	}
-	d.producer, err = startProducer(ctx, d.cluster)
+	d.producer, err = traffic.StartProducer(ctx, d.cluster, topic)
 	if err != nil {
 		return err
 	}
-	defer d.producer.close()
+	defer d.producer.Close()
 	if opt.Events != nil {
 		stop := d.record(ctx, opt.Events)
 		defer func() { err = errors.Join(err, stop()) }()
@@ -108,7 +109,7 @@ type demo struct {
 	began    time.Time
 	mode     versions.Mode
 	cluster  *localkafka.Cluster
-	producer *producer
+	producer *traffic.Producer
 }
 
 func (d *demo) createTopic(ctx context.Context) error {
@@ -165,23 +166,10 @@ func (d *demo) recoverRacks(ctx context.Context) error {
 
 // verify stops the producer, and checks the partition's directory on every broker.
 func (d *demo) verify(ctx context.Context) error {
-	if err := d.producer.flush(ctx); err != nil {
+	if err := d.producer.Verify(ctx, d.cluster.BrokerIDs()...); err != nil {
 		return err
 	}
-	count := d.producer.acknowledged.Load()
-	for _, id := range d.cluster.BrokerIDs() {
-		dir, err := d.cluster.Node(id).PartitionDir(topic, 0)
-		if err != nil {
-			return err
-		}
-		// The observer replicates asynchronously, so its log may be incomplete at first.
-		what := fmt.Sprintf("broker %d has every acknowledged record", id)
-		err = d.cluster.Await(ctx, waitTimeout, what, func(context.Context) error { return checkLog(dir, count) })
-		if err != nil {
-			return err
-		}
-	}
-	d.say("All %d acknowledged records are on all 4 brokers.", count)
+	d.say("All %d acknowledged records are on all 4 brokers.", d.producer.Acknowledged())
 	return nil
 }
 
@@ -190,7 +178,7 @@ func (d *demo) awaitWrites(ctx context.Context, isr ...int32) error {
 	if err := d.cluster.AwaitISR(ctx, topic, isr...); err != nil {
 		return err
 	}
-	return d.producer.awaitNewRecords(ctx, 1)
+	return d.producer.AwaitNewRecords(ctx, 1)
 }
 
 // say prints a message, prefixed with the seconds since the demo began.

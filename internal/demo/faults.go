@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/internal/localkafka/traffic"
 )
 
 // forEachNode applies an action to all given nodes, even if it fails for some.
@@ -23,7 +24,7 @@ func forEachNode(cluster *localkafka.Cluster, ids []int32, action func(*localkaf
 // The victims must include the whole ISR. On a single machine, observers have almost no lag, so the surviving brokers
 // are paused for about half a second to simulate a distant site.
 func killWithUnreplicatedRecords(
-	ctx context.Context, cluster *localkafka.Cluster, traffic *producer, victims []int32,
+	ctx context.Context, cluster *localkafka.Cluster, producer *traffic.Producer, victims []int32,
 ) (err error) {
 	survivors := lo.Without(cluster.LiveBrokers(), victims...)
 	defer func() { err = errors.Join(err, forEachNode(cluster, survivors, (*localkafka.Node).Resume)) }()
@@ -32,11 +33,11 @@ func killWithUnreplicatedRecords(
 	}
 
 	// A paused broker still receives the response to its pending fetch request, so the first record may be replicated.
-	if err := traffic.awaitNewRecords(ctx, 1); err != nil {
+	if err := producer.AwaitNewRecords(ctx, 1); err != nil {
 		return err
 	}
 	const unreplicatedRecords = 50
-	if err := traffic.awaitNewRecords(ctx, unreplicatedRecords); err != nil {
+	if err := producer.AwaitNewRecords(ctx, unreplicatedRecords); err != nil {
 		return err
 	}
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"maps"
 	"os"
@@ -14,8 +15,11 @@ import (
 
 	"github.com/samber/lo"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/localkafka"
+	"observer-patch/internal/localkafka/traffic"
 	"observer-patch/internal/upstream/versions"
 )
 
@@ -86,7 +90,7 @@ const controllerRack = "tiebreaker"
 // process that owns the nodes.
 type practice struct {
 	cluster  *localkafka.Cluster
-	producer *producer
+	producer *traffic.Producer
 }
 
 // offsetsPartitions is Kafka's default, so that the output of commands looks as it does in production.
@@ -142,14 +146,14 @@ func (p *practice) startTraffic(ctx context.Context, replicas []int32) (err erro
 	if err := startConsumer(context.WithoutCancel(ctx), p.cluster); err != nil {
 		return err
 	}
-	if p.producer, err = startProducer(context.WithoutCancel(ctx), p.cluster); err != nil {
+	if p.producer, err = traffic.StartProducer(context.WithoutCancel(ctx), p.cluster, topic); err != nil {
 		return err
 	}
-	return p.producer.awaitNewRecords(ctx, 1)
+	return p.producer.AwaitNewRecords(ctx, 1)
 }
 
 func (p *practice) state() State {
-	state := State{ClusterID: p.cluster.ID, SupervisorPID: os.Getpid(), Acknowledged: p.producer.acknowledged.Load()}
+	state := State{ClusterID: p.cluster.ID, SupervisorPID: os.Getpid(), Acknowledged: p.producer.Acknowledged()}
 	for _, node := range p.cluster.Nodes {
 		state.Nodes = append(state.Nodes, NodeState{
 			ID:      node.ID,
@@ -214,7 +218,7 @@ func (p *practice) checkCanLoseRecords(ctx context.Context, brokers []int32) err
 
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if err := p.producer.awaitNewRecords(ctx, 1); err != nil {
+	if err := p.producer.AwaitNewRecords(ctx, 1); err != nil {
 		return errkind.Refused.Errorf("no record can be lost while writes fail (%w); leave out --lose-records", err)
 	}
 	return nil
@@ -223,4 +227,26 @@ func (p *practice) checkCanLoseRecords(ctx context.Context, brokers []int32) err
 // start starts the brokers that are not running, and waits until they appear in every broker's metadata.
 func (p *practice) start(ctx context.Context, brokers []int32) error {
 	return restart(ctx, p.cluster, lo.Without(brokers, p.cluster.LiveBrokers()...))
+}
+
+// startConsumer consumes the topic in the group "billing" until ctx is done. It commits often, so that after a failover
+// the group's committed offset shows that it consumed lost records.
+func startConsumer(ctx context.Context, c *localkafka.Cluster) error {
+	client, err := kgo.NewClient(
+		kgo.SeedBrokers(c.Addrs()...),
+		kgo.ConsumeTopics(topic),
+		kgo.ConsumerGroup("billing"),
+		kgo.AutoCommitInterval(200*time.Millisecond),
+	)
+	if err != nil {
+		return fmt.Errorf("consumer: %w", err)
+	}
+
+	go func() {
+		defer client.Close()
+		for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
+			client.PollFetches(ctx) // errors are expected during an outage, and the client retries
+		}
+	}()
+	return nil
 }

@@ -35,7 +35,7 @@ func (d *demo) sample(ctx context.Context) (Sample, error) {
 		Replicas:     partitions[0].Replicas,
 		ISR:          partitions[0].ISR,
 		Running:      d.cluster.LiveBrokers(),
-		Acknowledged: d.producer.acknowledged.Load(),
+		Acknowledged: d.producer.Acknowledged(),
 	}, nil
 }
 

@@ -27,7 +27,7 @@ func (p *practice) settle(ctx context.Context) error {
 	}
 	defer client.Close()
 
-	sent := p.producer.sent.Load()
+	sent := p.producer.Sent()
 	err = p.cluster.Await(ctx, waitTimeout, "the cluster has settled", func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
@@ -46,7 +46,7 @@ func (p *practice) settle(ctx context.Context) error {
 		if !exists || sample.WritesFail() {
 			return nil
 		}
-		return p.producer.checkAcknowledged(sent + 1)
+		return p.producer.CheckAcknowledged(sent + 1)
 	})
 	if err != nil {
 		return err

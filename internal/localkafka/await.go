@@ -1,6 +1,7 @@
 package localkafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,12 +52,12 @@ func (c *Cluster) Await(
 	}
 }
 
-// startTimeout bounds node startup, allowing for a busy machine.
-const startTimeout = 240 * time.Second
+// Patience returns [Spec.Patience], or its default.
+func (c *Cluster) Patience() time.Duration { return cmp.Or(c.Spec.Patience, 4*time.Minute) }
 
 // AwaitBrokers waits until the metadata of each given broker lists all of the given brokers.
 func (c *Cluster) AwaitBrokers(ctx context.Context, ids ...int32) error {
-	return c.Await(ctx, startTimeout, fmt.Sprintf("brokers %v are registered", ids), func(ctx context.Context) error {
+	return c.Await(ctx, c.Patience(), fmt.Sprintf("brokers %v are registered", ids), func(ctx context.Context) error {
 		for _, id := range ids {
 			if !c.byID[id].Running() {
 				return fmt.Errorf("broker %d, see %s/node.log: %w", id, filepath.Base(c.byID[id].Dir), errExited)
@@ -122,7 +123,7 @@ func (c *Cluster) Restart(ctx context.Context, id int32) error {
 		return err
 	}
 	if !n.IsBroker() {
-		return c.Await(ctx, startTimeout, fmt.Sprintf("node %d listens", id), n.listening)
+		return c.Await(ctx, c.Patience(), fmt.Sprintf("node %d listens", id), n.listening)
 	}
 	return c.AwaitBrokers(ctx, id)
 }
@@ -130,7 +131,7 @@ func (c *Cluster) Restart(ctx context.Context, id int32) error {
 // awaitDeregistration waits until no live broker lists the broker.
 func (c *Cluster) awaitDeregistration(ctx context.Context, id int32) error {
 	what := fmt.Sprintf("the old registration of broker %d is gone", id)
-	return c.Await(ctx, startTimeout, what, func(ctx context.Context) error {
+	return c.Await(ctx, c.Patience(), what, func(ctx context.Context) error {
 		for _, other := range c.LiveBrokers() {
 			known, err := c.knownBrokers(ctx, other)
 			if err != nil {

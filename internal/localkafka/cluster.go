@@ -80,7 +80,7 @@ func (c *Cluster) start(ctx context.Context) error {
 			return err
 		}
 		if n.role == roleZooKeeper {
-			if err := c.Await(ctx, startTimeout, "ZooKeeper answers", n.listening); err != nil {
+			if err := c.Await(ctx, c.Patience(), "ZooKeeper answers", n.listening); err != nil {
 				return err
 			}
 		}
@@ -130,7 +130,7 @@ func (c *Cluster) prepareNodes() (err error) {
 // prepareNode gives a node its directory, command line and ports.
 func (c *Cluster) prepareNode(node *Node) (err error) {
 	node.Dir = filepath.Join(c.Dir, fmt.Sprintf("node-%d", node.ID))
-	node.java = c.Spec.Java
+	node.java, node.command = c.Spec.Java, c.Spec.Command
 	node.spawner = c.spawner
 	node.host = "127.0.0.1"
 	node.flags = slices.Concat(c.Spec.JVMFlags, c.Spec.NodeJVMFlags[node.ID])

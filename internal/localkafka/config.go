@@ -42,7 +42,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 		p["broker.id"] = fmt.Sprint(n.ID)
 		p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
 		// The connection timeout defaults to the session timeout, which is too short while JVMs start on a busy machine.
-		p["zookeeper.connection.timeout.ms"] = fmt.Sprint(startTimeout.Milliseconds())
+		p["zookeeper.connection.timeout.ms"] = fmt.Sprint(c.Patience().Milliseconds())
 		p["listeners"] = client
 	default:
 		p["node.id"] = fmt.Sprint(n.ID)

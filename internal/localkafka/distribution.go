@@ -57,6 +57,13 @@ func FindDistribution(
 	if err != nil {
 		return Distribution{}, err
 	}
+	return BundleDistribution(ctx, client, target, bundle, jdkHome)
+}
+
+// BundleDistribution is like [FindDistribution], for the bundle in the given directory.
+func BundleDistribution(
+	ctx context.Context, client *upstream.Client, target versions.Target, bundle, jdkHome string,
+) (Distribution, error) {
 	d, err := StockDistribution(ctx, client, target, jdkHome)
 	if err != nil {
 		return Distribution{}, err

@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"observer-patch/internal/upstream/versions"
 )
@@ -68,15 +69,20 @@ func (c *Cluster) formatDynamicQuorum(ctx context.Context) error {
 func (c *Cluster) Format(ctx context.Context, id int32, args ...string) error {
 	n := c.byID[id]
 	format := []string{"format", "--cluster-id=" + c.ID, "--config", n.ConfigPath()}
-	_, err := n.RunTool(ctx, "kafka.tools.StorageTool", slices.Concat(format, c.Spec.FormatArgs, args)...)
+	out, err := n.RunTool(ctx, StorageClass, slices.Concat(format, c.Spec.FormatArgs, args)...)
+	if err != nil {
+		err = errors.Join(err, os.WriteFile(n.LogPath(), []byte(out), 0o644))
+	}
 	return err
 }
 
 // RunTool runs the main class behind one of Kafka's scripts on the node's class path, and returns its combined
 // output. The error includes that output.
 func (n *Node) RunTool(ctx context.Context, class string, args ...string) (string, error) {
-	jvm := slices.Concat(JVMFlags(n.archiveFlags()), []string{"-Xmx128m"}, runtimeFlags(n.Dir, n.classpath))
-	out, err := exec.CommandContext(ctx, n.java, slices.Concat(jvm, []string{class}, args)...).CombinedOutput()
+	line := n.commandLine(append(JVMFlags(n.archiveFlags()), "-Xmx128m"), class, args...)
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd.WaitDelay = time.Second // after a cancellation, a script's child may still hold the pipe
+	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return string(out), fmt.Errorf("%s %s: %w\n%s", class, strings.Join(args, " "), err, out)
 	}

@@ -92,7 +92,7 @@ func (c *Cluster) AwaitPartitions(
 
 // AwaitEachBroker waits until cond returns nil for all live brokers in the same round.
 func (c *Cluster) AwaitEachBroker(ctx context.Context, what string, cond func(context.Context, int32) error) error {
-	return c.Await(ctx, startTimeout, what, func(ctx context.Context) error {
+	return c.Await(ctx, c.Patience(), what, func(ctx context.Context) error {
 		brokers := c.LiveBrokers()
 		if len(brokers) == 0 {
 			return fmt.Errorf("no broker is running: %w", errExited)
@@ -110,7 +110,7 @@ func (c *Cluster) AwaitEachBroker(ctx context.Context, what string, cond func(co
 // brokers, report the same partitions and cluster-wide configuration, and serve its own replicas. If a broker was
 // killed, AwaitConvergence therefore also waits for its session to expire.
 func (c *Cluster) AwaitConvergence(ctx context.Context) error {
-	return c.Await(ctx, startTimeout, "the brokers' metadata converges", func(ctx context.Context) error {
+	return c.Await(ctx, c.Patience(), "the brokers' metadata converges", func(ctx context.Context) error {
 		live := slices.Sorted(slices.Values(c.LiveBrokers()))
 		var first []string
 		for i, id := range live {

@@ -32,6 +32,7 @@ type Node struct {
 	link       *link    // nil unless the node is in Spec.Linked
 	classpath  []string
 	java       string
+	command    func(n *Node, jvmFlags []string, class string, args ...string) []string
 	flags      []string
 	env        []string
 	logDirs    int
@@ -114,7 +115,7 @@ func (n *Node) Start() error {
 	if err != nil {
 		return fmt.Errorf("log of node %d: %w", n.ID, err)
 	}
-	line := append(n.Beside(n.java), n.arguments()...)
+	line := n.Beside(n.serverCommand()...)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Dir = n.Dir
 	cmd.Stdout = log
@@ -136,12 +137,12 @@ func (n *Node) Start() error {
 	return nil
 }
 
-func (n *Node) arguments() []string {
+func (n *Node) serverCommand() []string {
 	heap := "-Xmx320m"
 	if !n.IsBroker() {
 		heap = "-Xmx192m"
 	}
-	args := slices.Concat(JVMFlags(n.flags), []string{heap}, runtimeFlags(n.Dir, n.classpath))
+	args := append(JVMFlags(n.flags), heap)
 	if n.JMXPort != 0 {
 		const jmx = "-Dcom.sun.management.jmxremote."
 		args = append(args,
@@ -153,17 +154,28 @@ func (n *Node) arguments() []string {
 		)
 	}
 	if n.role == roleZooKeeper {
-		return append(args, "org.apache.zookeeper.server.ZooKeeperServerMain", n.ConfigPath())
+		return n.commandLine(args, ZooKeeperClass, n.ConfigPath())
 	}
-	return append(args, "kafka.Kafka", n.ConfigPath())
+	return n.commandLine(args, ServerClass, n.ConfigPath())
+}
+
+// commandLine returns the command that runs a main class with the node's jars and logging configuration.
+func (n *Node) commandLine(jvmFlags []string, class string, args ...string) []string {
+	if n.command != nil {
+		return n.command(n, slices.Concat(jvmFlags, loggingFlags(n.Dir)), class, args...)
+	}
+	return slices.Concat([]string{n.java}, jvmFlags, runtimeFlags(n.Dir, n.classpath), []string{class}, args)
 }
 
 // runtimeFlags selects the class path, and the logging configuration in a node's directory.
 func runtimeFlags(dir string, classpath []string) []string {
+	return append(loggingFlags(dir), "-cp", strings.Join(classpath, string(os.PathListSeparator)))
+}
+
+func loggingFlags(dir string) []string {
 	return []string{
 		"-Dlog4j.configuration=file:" + filepath.Join(dir, "log4j.properties"),
 		"-Dlog4j2.configurationFile=" + filepath.Join(dir, "log4j2.properties"),
-		"-cp", strings.Join(classpath, string(os.PathListSeparator)),
 	}
 }
 
@@ -215,7 +227,8 @@ func (n *Node) signal(sig syscall.Signal) (<-chan struct{}, error) {
 	if !n.running() {
 		return nil, nil
 	}
-	if err := n.cmd.Process.Signal(sig); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	// Signal the process group, because a start script may have left the JVM as its child.
+	if err := syscall.Kill(-n.cmd.Process.Pid, sig); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return nil, fmt.Errorf("signal %v to node %d: %w", sig, n.ID, err)
 	}
 	return n.exited, nil

@@ -92,7 +92,7 @@ func (c *Cluster) awaitCommittedVoters(ctx context.Context) error {
 	}
 	defer client.Close()
 
-	return c.Await(ctx, startTimeout, "the quorum has committed its voters", func(ctx context.Context) error {
+	return c.Await(ctx, c.Patience(), "the quorum has committed its voters", func(ctx context.Context) error {
 		var errs []error
 		for _, controller := range client.SeedBrokers() {
 			err := checkCommitted(ctx, controller)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"observer-patch/internal/upstream/versions"
 )
@@ -63,7 +64,18 @@ type Spec struct {
 	JMX bool
 	// Java is the path of the java binary.
 	Java string
+	// Command, if set, replaces Classpath and Java. It returns the command line that runs a main class for a node.
+	Command func(n *Node, jvmFlags []string, class string, args ...string) []string
+	// Patience limits each wait for the cluster. The default of four minutes allows for a busy machine.
+	Patience time.Duration
 }
+
+// The main classes of Kafka's scripts.
+const (
+	ServerClass    = "kafka.Kafka"
+	StorageClass   = "kafka.tools.StorageTool"
+	ZooKeeperClass = "org.apache.zookeeper.server.ZooKeeperServerMain"
+)
 
 // Node IDs of the first dedicated controller and the ZooKeeper server.
 const (
@@ -85,7 +97,7 @@ func (s Spec) validate() error {
 		return fmt.Errorf("cluster mode %q: expected %s or %s", s.Mode, versions.KRaft, versions.ZK)
 	case s.Brokers < 1 || s.Brokers > 99:
 		return fmt.Errorf("%d brokers: expected 1 to 99", s.Brokers)
-	case len(s.Classpath) == 0 || s.Java == "":
+	case s.Command == nil && (len(s.Classpath) == 0 || s.Java == ""):
 		return fmt.Errorf("cluster without a class path or a java binary")
 	case len(s.Listeners) > 0 && s.Brokers > 1:
 		return fmt.Errorf("listeners %v for %d brokers: their ports allow only one", s.Listeners, s.Brokers)

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/patch/anchor"
 )
 
@@ -91,13 +93,15 @@ func (p *Plan) markConflicts(f anchor.FileHooks, src []byte) (File, error) {
 }
 
 // likelyMatch returns where to show the conflict of a hook. In order of preference, that is the location that
-// [anchor.Propose] suggests, the line reported in the mismatch, or the end of the file.
+// [anchor.Propose] suggests, the line reported in the mismatch, or the end of the file. The hunk stays on its side of
+// that line.
 func (p *Plan) likelyMatch(src []byte, hook anchor.Hook, mismatch anchor.Mismatch, taken []anchor.Match) anchor.Match {
-	if proposal := anchor.Propose(mismatch.Path, src, hook, p.Target); proposal != nil {
-		replacesSameLine := func(m anchor.Match) bool { return m.Op == anchor.Replace && m.Start == proposal.Line }
-		if proposal.Match.Op != anchor.Replace || !slices.ContainsFunc(taken, replacesSameLine) {
-			return proposal.Match
-		}
+	isReplaced := func(line int) bool {
+		return slices.ContainsFunc(taken, func(m anchor.Match) bool { return m.Op == anchor.Replace && m.Start == line })
+	}
+	proposal := anchor.Propose(mismatch.Path, src, hook, p.Target)
+	if proposal != nil && mismatch.Cause != anchor.NoBlock && (proposal.Match.Op != anchor.Replace || !isReplaced(proposal.Line)) {
+		return proposal.Match
 	}
 
 	place := hook.PlaceIn(p.Target)
@@ -105,7 +109,7 @@ func (p *Plan) likelyMatch(src []byte, hook anchor.Hook, mismatch anchor.Mismatc
 		Hook: hook.ID,
 		Why:  hook.Why,
 		Path: mismatch.Path,
-		Op:   anchor.Before,
+		Op:   lo.Ternary(place.Op == anchor.After, anchor.After, anchor.Before),
 		Body: anchor.Fill(place.Body, place.Fragment),
 		Pos:  hook.Pos,
 	}
@@ -121,7 +125,23 @@ func (p *Plan) likelyMatch(src []byte, hook anchor.Hook, mismatch anchor.Mismatc
 	}
 
 	match.End = match.Start
+	line := lineAt(anchor.SplitLines(src), match.Start-1)
+	match.Indent = line[:len(line)-len(strings.TrimLeft(line, " \t"))]
+	if mismatch.Cause == anchor.NoBlock && place.Op != anchor.Replace && !isReplaced(match.Start) {
+		return withBraces(match, strings.TrimSpace(line))
+	}
 	return match
+}
+
+// withBraces turns an insertion into a replacement of the anchored statement by a block that has both.
+func withBraces(m anchor.Match, statement string) anchor.Match {
+	code := []string{statement, strings.TrimRight(m.Body, "\n")}
+	if m.Op == anchor.Before {
+		slices.Reverse(code)
+	}
+	m.Op, m.Fragment, m.Column = anchor.Replace, statement, len(m.Indent)
+	m.Body = "{\n  " + strings.ReplaceAll(strings.Join(code, "\n"), "\n", "\n  ") + "\n}"
+	return m
 }
 
 // requireResolved returns an error if a source file still contains a conflict marker.

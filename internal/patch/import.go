@@ -53,8 +53,8 @@ type knownHook struct {
 // line number.
 func (p *Plan) Import(upstream, edited, data fs.FS, supported []versions.Release) (Tree, error) {
 	if p.Target.Profile == versions.Minimal {
-		return Tree{}, errkind.Invalid.Errorf("only a tree of the full profile can be imported; omit --profile here " +
-			"and for 'apply'. The minimal profile uses the same anchors")
+		return Tree{}, errkind.Invalid.Errorf("only a tree of the full profile can be imported; omit --profile here, " +
+			"and write the tree with 'apply --partial'. The minimal profile uses the same anchors")
 	}
 
 	catalog, err := anchor.ReadCatalog(data)

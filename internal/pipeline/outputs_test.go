@@ -52,7 +52,7 @@ func TestOutputsLockHasEveryTarget(t *testing.T) {
 		assert.NotEmpty(t, f.outputs.Targets[target.String()], "outputs.lock lacks %s; run 'make relock'", target)
 	}
 	// Only these two targets must always be current. The others may be stale between releases of this project.
-	for _, target := range []string{"4.1.0-kraft", "3.9.2-both"} {
+	for _, target := range []string{"4.1.0-kraft-full", "3.9.2-both-full"} {
 		assert.NotEmpty(t, f.current.Targets[target], "the patch has changed since %s was locked; run 'make update'", target)
 	}
 }

@@ -3,7 +3,7 @@
 //	source → check anchors → apply hunks → compile → verify → bundle
 //
 // An anchor is a pattern that locates a place in Kafka's sources, and a hunk is the code inserted there. A target is a
-// Kafka version with its build variant, such as 4.1.0-kraft. A bundle is the output directory with the jars and their
+// Kafka version with its build variant, such as 4.1.0-kraft-minimal. A bundle is the output directory with the jars and their
 // compliance documents.
 //
 // Start reading at [Build.Run]. The commands check, generate, apply, release, verify and sentinel differ only in how
@@ -15,6 +15,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"time"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
@@ -71,6 +72,8 @@ type Pipeline struct {
 	Catalog  *anchor.Catalog
 	// Tool is the version of observer-patch, for the diff header and the provenance.
 	Tool string
+	// Created is the time of the SBOM. It may be zero; see [bundle.Contents.Created].
+	Created time.Time
 	// ExtraPatches are applied before the observer patch; CustomPatch is applied instead of it. At most one is set.
 	ExtraPatches patch.Series
 	CustomPatch  *patch.ExtraPatch
@@ -117,7 +120,7 @@ type Build struct {
 func (p *Pipeline) Start(target versions.Target) *Build {
 	b := &Build{config: p}
 	b.Target = target
-	b.Tool = p.Tool
+	b.Tool, b.Contents.Created = p.Tool, bundle.FormatTime(p.Created)
 	b.Log = p.Log
 	b.Gradle.Build = compile.NoBuild
 	b.ExtraPatches = p.ExtraPatches
@@ -129,13 +132,13 @@ func (p *Pipeline) Start(target versions.Target) *Build {
 // Close removes the build's temporary files.
 func (b *Build) Close() error { return os.RemoveAll(b.jarDir) }
 
-// Name returns the base name of the build's outputs, such as "4.1.0-kraft" or "4.1.0-kraft-with-patches". The name
+// Name returns the base name of the build's outputs, such as "4.1.0-kraft-minimal" or "4.1.0-kraft-minimal-with-patches". The name
 // stays the same when another extra patch is added. Otherwise a script with the old name would keep shipping the bundle
 // that lacks the newest patch.
 func (b *Build) Name() string {
 	switch {
 	case b.CustomPatch:
-		return b.Target.String() + "-patch"
+		return b.Target.WithoutProfile() + "-patch"
 	case len(b.ExtraPatches) > 0:
 		return b.Target.String() + "-with-patches"
 	}

@@ -175,8 +175,11 @@ func programDir() (string, error) {
 	return filepath.Dir(self), err
 }
 
-// epochVariable sets the creation time of an image; see https://reproducible-builds.org/specs/source-date-epoch/.
+// epochVariable sets the time of an image and of an SBOM; see https://reproducible-builds.org/specs/source-date-epoch/.
 const epochVariable = "SOURCE_DATE_EPOCH"
+
+// SourceDate returns the time that SOURCE_DATE_EPOCH sets, or the zero time. An error is [errkind.Invalid].
+func SourceDate() (time.Time, error) { return creationTime(os.Getenv(epochVariable)) }
 
 // creationTime parses a value of epochVariable. An empty value gives the zero time.
 func creationTime(value string) (time.Time, error) {
@@ -219,12 +222,18 @@ func (p *Packager) publishImage(ctx context.Context, built *image.Result, want I
 
 // Tarball writes a patched distribution. The errors are those of [archive.Build].
 func (p *Packager) Tarball(ctx context.Context, b *bundle.Bundle, want Tarball, l Libraries) (*archive.Result, error) {
-	if err := checkOutsideBundle(b.Dir, want.Out); err != nil {
+	return p.buildTarball(ctx, b, want, l, os.Getenv(epochVariable))
+}
+
+func (p *Packager) buildTarball(
+	ctx context.Context, b *bundle.Bundle, want Tarball, l Libraries, epoch string,
+) (*archive.Result, error) {
+	created, err := creationTime(epoch)
+	if err := cmp.Or(err, checkOutsideBundle(b.Dir, want.Out)); err != nil {
 		return nil, err
 	}
 
-	var err error
-	spec := archive.Spec{Bundle: b, Base: want.Base, Out: want.Out, Tool: p.Tool}
+	spec := archive.Spec{Bundle: b, Base: want.Base, Out: want.Out, Tool: p.Tool, Created: created}
 	if want.SHA512 != "" {
 		if spec.SHA512, err = archive.ReadSHA512(want.SHA512); err != nil {
 			return nil, fmt.Errorf("--sha512: %w", err)

@@ -36,7 +36,7 @@ type Recipe struct {
 	Kafka string `yaml:"kafka"`
 	Mode  string `yaml:"mode"`
 	Scala string `yaml:"scala"`
-	// Profile selects how much of the patch to build. It is "minimal" or "full" (the default).
+	// Profile selects how much of the patch to build. It is "minimal" (the default) or "full".
 	Profile string `yaml:"profile"`
 	// Source is where to download Kafka's sources: "git", "maven", or empty to try both.
 	Source string `yaml:"source"`

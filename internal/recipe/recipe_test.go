@@ -80,7 +80,7 @@ func TestRecipeAcceptsDockerSpellings(t *testing.T) {
 		assert.True(t, matchesSchema(t, text))
 		assert.True(t, IsArtifact(base))
 	}
-	assert.False(t, IsArtifact("dist/4.1.0-kraft"), "a missing bundle is not an image on Docker Hub")
+	assert.False(t, IsArtifact("dist/4.1.0-kraft-minimal"), "a missing bundle is not an image on Docker Hub")
 
 	for _, push := range []string{"team/kafka:1", "registry.example/kafka:1" + digest} {
 		_, err := readText(t, minimal+"image: {base: a.tgz, push: '"+push+"'}")

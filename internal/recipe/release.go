@@ -173,7 +173,7 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 	return r.checkKey(ctx)
 }
 
-// pinCreationTime sets the creation time of the image. It reads SOURCE_DATE_EPOCH only with --update, and otherwise
+// pinCreationTime sets the time of the image and the tarball. It reads SOURCE_DATE_EPOCH only with --update, and otherwise
 // keeps the value in the lock. The variable is often set to the time of the last commit. If every run read it,
 // committing the lock would change this input, and immediately make the lock stale.
 func (r *releaseRun) pinCreationTime() {
@@ -181,7 +181,7 @@ func (r *releaseRun) pinCreationTime() {
 	if r.Update {
 		epoch = os.Getenv(epochVariable)
 	}
-	if epoch != "" && r.Recipe.Image != nil {
+	if epoch != "" && (r.Recipe.Image != nil || r.Recipe.Tarball != nil) {
 		r.next.Inputs[epochVariable] = epoch
 	}
 }
@@ -336,7 +336,8 @@ func (r *releaseRun) buildTarball(ctx context.Context) error {
 	want.Out = filepath.Join(staging, filepath.Base(want.Out))
 
 	fmt.Fprintf(r.Progress, "Building the tarball from %s\n", want.Base)
-	if r.result.BuiltTarball, err = r.packager.Tarball(ctx, r.jars, want, r.Recipe.Libraries); err != nil {
+	epoch := r.next.Inputs[epochVariable]
+	if r.result.BuiltTarball, err = r.packager.buildTarball(ctx, r.jars, want, r.Recipe.Libraries, epoch); err != nil {
 		return r.Recipe.file.at("tarball", err)
 	}
 

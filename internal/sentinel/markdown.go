@@ -44,14 +44,26 @@ func (r Report) Text() string {
 		b.WriteString("\n")
 	}
 
+	printed := map[string]bool{}
+	printCauses := func(t Result) {
+		if cause := t.cause(); cause != "" && !printed[cause] {
+			printed[cause] = true
+			b.WriteString(indentLines(cause, "  "))
+		}
+	}
+
 	for _, t := range r.Targets {
 		line(t.Target, t.Status() == Passed, t.summary(), t.totalSeconds())
+		printCauses(t)
 	}
 
 	for _, c := range r.Candidates {
 		line(c.Name, c.Status == Passed, c.Verdict, 0)
 		for _, text := range c.fetchErrors() {
 			b.WriteString(indentLines(text, "  "))
+		}
+		for _, t := range c.Targets {
+			printCauses(t)
 		}
 	}
 	return b.String()
@@ -71,7 +83,7 @@ func (r Result) summary() string {
 	var list []string
 	for _, s := range r.Steps {
 		switch {
-		case s.Status == Drifted && len(r.Mismatches) > 0 && len(r.Lost) == 0:
+		case r.isListed(s):
 			return fmt.Sprintf("the patch does not apply: %s did not match exactly once",
 				english.Plural(len(r.Mismatches), "anchor", ""))
 		case s.Status == Skipped:
@@ -100,13 +112,7 @@ func (r Report) Markdown() []byte {
 		b.WriteString("\n## Problems\n\n")
 		for _, f := range list {
 			fmt.Fprintf(&b, "- %s. In %s.\n", f.text, strings.Join(f.targets, ", "))
-		}
-	}
-
-	if texts := r.sourceErrors(); len(texts) > 0 {
-		b.WriteString("\n## Sources that could not be fetched\n")
-		for _, text := range texts {
-			b.WriteString(codeBlock(text, ""))
+			b.WriteString(codeBlock(f.cause, "  "))
 		}
 	}
 
@@ -128,12 +134,25 @@ func (r Report) Markdown() []byte {
 	return []byte(b.String())
 }
 
-// sourceErrors returns the distinct errors of the Source step that are too long for the list of problems.
-func (r Report) sourceErrors() []string {
-	return lo.Uniq(lo.FilterMap(r.Targets, func(t Result, _ int) (string, bool) {
-		s, ran := t.Step(Source)
-		return s.Detail, ran && s.failed() && s.Detail != firstLine(s.Detail)
-	}))
+// cause returns what the error of the failed step says after its first line, such as the compiler's messages. It is
+// empty for mismatched anchors, which are listed separately.
+func (r Result) cause() string {
+	s, _ := r.firstFailure()
+	if r.isListed(s) {
+		return ""
+	}
+	return restOf(s.Detail)
+}
+
+// isListed reports whether [Result.Mismatches] describes all of a step's failure.
+func (r Result) isListed(s StepResult) bool {
+	return s.Status == Drifted && len(r.Mismatches) > 0 && len(r.Lost) == 0
+}
+
+// restOf returns a text without its first line.
+func restOf(text string) string {
+	_, rest, _ := strings.Cut(text, "\n")
+	return strings.TrimRight(rest, "\n")
 }
 
 // notCompared returns the targets that passed, but have no usable entry in outputs.lock.
@@ -169,18 +188,20 @@ func (r Report) targetTable() string {
 
 // finding is a problem, in Markdown, with the targets and candidates that it affects.
 type finding struct {
-	text    string
+	text string
+	// cause is the rest of the error, verbatim.
+	cause   string
 	targets []string
 }
 
 // findings groups identical problems across targets.
 func (r Report) findings() []finding {
 	var out []finding
-	add := func(of, text string) {
-		i := slices.IndexFunc(out, func(f finding) bool { return f.text == text })
+	add := func(of, text, cause string) {
+		i := slices.IndexFunc(out, func(f finding) bool { return f.text == text && f.cause == cause })
 		if i < 0 {
 			i = len(out)
-			out = append(out, finding{text: text})
+			out = append(out, finding{text: text, cause: cause})
 		}
 		if !slices.Contains(out[i].targets, of) {
 			out[i].targets = append(out[i].targets, of)
@@ -191,7 +212,7 @@ func (r Report) findings() []finding {
 	for _, c := range r.Candidates {
 		targets = append(targets, c.Targets...)
 		if len(c.Targets) == 0 && c.Status != Passed {
-			add(c.Name, escapeText(c.Verdict))
+			add(c.Name, escapeText(c.Verdict), "")
 		}
 	}
 
@@ -201,12 +222,11 @@ func (r Report) findings() []finding {
 			if m.Wanted != "" {
 				text += fmt.Sprintf(": expected once, found %d: %q", m.Count, m.Wanted)
 			}
-			add(t.Target, "`"+m.Pos+"` "+escapeText(text))
+			add(t.Target, "`"+m.Pos+"` "+escapeText(text), "")
 		}
 		for _, s := range t.Steps {
-			listedAbove := s.Status == Drifted && len(t.Mismatches) > 0 && len(t.Lost) == 0
-			if s.failed() && !listedAbove {
-				add(t.Target, escapeText(string(s.Step)+": "+firstLine(s.Detail)))
+			if s.failed() && !t.isListed(s) {
+				add(t.Target, escapeText(string(s.Step)+": "+firstLine(s.Detail)), restOf(s.Detail))
 			}
 		}
 	}

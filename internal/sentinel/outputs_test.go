@@ -13,7 +13,7 @@ import (
 // target.
 func TestCheckerOutputs(t *testing.T) {
 	locked := bundle.LockedOutput{JDK: 17, Generation: 1, Catalog: "c", Diff: "d", Jars: map[string]string{"a.jar": "j"}}
-	outputs := bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft": {locked}}}
+	outputs := bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft-full": {locked}}}
 	otherJars := map[string]string{"a.jar": "k"}
 	for _, tc := range []struct {
 		name   string
@@ -57,7 +57,7 @@ func TestCheckerOutputs(t *testing.T) {
 			status := func(requireLocked bool) Status {
 				c := Checker{Steps: []Step{Outputs}, Outputs: outputs, RequireLocked: requireLocked}
 				var r Result
-				c.run(&r, Outputs, func() (string, error) { return "", c.checkOutputs("4.1.0-kraft", built) })
+				c.run(&r, Outputs, func() (string, error) { return "", c.checkOutputs("4.1.0-kraft-full", built) })
 				return r.Steps[0].Status
 			}
 			assert.Equal(t, tc.want, status(false))

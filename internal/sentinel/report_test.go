@@ -41,13 +41,13 @@ func sample() sentinel.Report {
 			Steps:   list,
 		}
 	}
-	passed := target("4.1.0-kraft", "4.1.0",
+	passed := target("4.1.0-kraft-full", "4.1.0",
 		step(sentinel.Source, sentinel.Passed, 0.25, ""),
 		step(sentinel.Check, sentinel.Passed, 0.05, "30 places"),
 		step(sentinel.Generate, sentinel.Passed, 0, ""),
 		step(sentinel.Build, sentinel.Passed, 9.5, ""),
 		step(sentinel.Proof, sentinel.Passed, 0, "compiler differences"),
-		step(sentinel.Outputs, sentinel.Skipped, 0, "4.1.0-kraft is not in outputs.lock"))
+		step(sentinel.Outputs, sentinel.Skipped, 0, "4.1.0-kraft-full is not in outputs.lock"))
 	passed.Diff = strings.Repeat("a", 64)
 	passed.Level = "compiler differences"
 	passed.Jars = map[string]string{
@@ -64,21 +64,21 @@ func sample() sentinel.Report {
 		t.Mismatches = []anchor.Mismatch{mismatch}
 		return t
 	}
-	integrityFailed := target("4.3.0-kraft", "4.3.0",
+	integrityFailed := target("4.3.0-kraft-full", "4.3.0",
 		step(sentinel.Source, sentinel.Passed, 0, ""),
 		step(sentinel.Check, sentinel.Passed, 0, ""),
 		step(sentinel.Generate, sentinel.Passed, 0, ""),
 		step(sentinel.Build, sentinel.Passed, 8, ""),
 		step(sentinel.Proof, sentinel.IntegrityFailed, 1, "class a.B differs"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: proof"))
-	failed := target("4.3.1-kraft", "4.3.1",
+	failed := target("4.3.1-kraft-full", "4.3.1",
 		step(sentinel.Source, sentinel.Failed, 1, "mvn: no route to host | @all"),
 		step(sentinel.Check, sentinel.Skipped, 0, "not reached: source"),
 		step(sentinel.Generate, sentinel.Skipped, 0, "not reached: source"),
 		step(sentinel.Build, sentinel.Skipped, 0, "not reached: source"),
 		step(sentinel.Proof, sentinel.Skipped, 0, "not reached: source"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: source"))
-	ahead := drifted("4.4.0-kraft")
+	ahead := drifted("4.4.0-kraft-full")
 	next := sentinel.Candidate{
 		Name:    "trunk",
 		Version: "4.4.0",
@@ -123,7 +123,7 @@ func sample() sentinel.Report {
 		Started:    "2026-01-02T03:04:05Z",
 		Steps:      steps,
 		Shard:      "1/2",
-		Targets:    []sentinel.Result{passed, drifted("4.2.0-kraft"), drifted("4.2.0-kraft-base"), integrityFailed, failed},
+		Targets:    []sentinel.Result{passed, drifted("4.2.0-kraft-full"), drifted("4.2.0-kraft-full-base"), integrityFailed, failed},
 		Candidates: []sentinel.Candidate{out, same, next},
 	}
 	r.Evaluate()

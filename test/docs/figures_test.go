@@ -20,7 +20,7 @@ import (
 )
 
 // soakTarget is the Kafka version and controller mode on which the long random fault test runs.
-const soakTarget = "4.1.0-kraft"
+const soakTarget = "4.1.0-kraft-full"
 
 // figures generates the blocks that quote measurements.
 type figures struct{ *inventory.Inventory }

@@ -13,7 +13,7 @@ import (
 func TestStalenessOfAResult(t *testing.T) {
 	jars := map[string]string{"core.jar": "aa", "metadata.jar": "bb"}
 	current := Current{Outputs: bundle.Outputs{Targets: map[string][]bundle.LockedOutput{
-		"3.9.2-both": {
+		"3.9.2-both-full": {
 			{JDK: 17, Diff: "dd", Jars: map[string]string{"core.jar": "cc"}},
 			{JDK: 21, Diff: "dd", Jars: jars},
 		},

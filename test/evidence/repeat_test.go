@@ -17,7 +17,7 @@ import (
 func TestWhyRepeat(t *testing.T) {
 	jars := map[string]string{"kafka.jar": "aa"}
 	current := Current{
-		Outputs:    bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft": {{Jars: jars}}}},
+		Outputs:    bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft-full": {{Jars: jars}}}},
 		CodeDigest: "present",
 	}
 	soak, err := scenario.Find(scenario.Soak)

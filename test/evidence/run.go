@@ -15,6 +15,7 @@ import (
 	"github.com/google/renameio/v2"
 	"github.com/klauspost/compress/zstd"
 
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/scenario"
 )
@@ -36,8 +37,13 @@ type Run struct {
 	Outcome scenario.Outcome `json:"outcome"`
 }
 
-// Target returns the plan's column in the fault matrix, e.g. "4.1.0-kraft".
-func Target(p scenario.Plan) string { return p.Release + "-" + string(p.Mode) + p.Profile.Suffix() }
+// Target returns the plan's column in the fault matrix, e.g. "4.1.0-kraft-full".
+func Target(p scenario.Plan) string { return p.Release + "-" + Variant(p) }
+
+// Variant returns the plan's mode and profile, e.g. "kraft-full".
+func Variant(p scenario.Plan) string {
+	return string(p.Mode) + "-" + string(cmp.Or(p.Profile, versions.Full))
+}
 
 // Name identifies a run within its target, e.g. "S17" or "S16-seed7". A run replaces the stored one of the same name.
 func Name(p scenario.Plan) string {

@@ -83,7 +83,7 @@ func TestRecheckRequiresRuns(t *testing.T) {
 }
 
 func TestRecheckDetectsTampering(t *testing.T) {
-	h, err := history.Load(filepath.Join(storedEvidence, "4.1.0-kraft", "S20.events.zst"))
+	h, err := history.Load(filepath.Join(storedEvidence, "4.1.0-kraft-full", "S20.events.zst"))
 	require.NoError(t, err)
 	for _, tc := range []struct {
 		name   string

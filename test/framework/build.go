@@ -98,7 +98,9 @@ func BundleWith(t testing.TB, version string, profile versions.Profile) string {
 func bundleRoot(t testing.TB) string { return cmp.Or(os.Getenv("BUNDLES"), workspace(t)) }
 
 func bundleName(t testing.TB, version string, profile versions.Profile) string {
-	return maventest.Target(t, version).String() + profile.Suffix()
+	target := maventest.Target(t, version)
+	target.Profile = profile
+	return target.String()
 }
 
 // jarsDir is the directory next to the bundles from which [Patched] takes its jars. Its entries are links to these
@@ -171,7 +173,7 @@ func PatchedWith(t testing.TB, version string, profile versions.Profile) Launche
 	d, err := localkafka.FindDistribution(t.Context(), upstreamClient(t), target, dist, "")
 	require.NoError(t, err)
 
-	archives := filepath.Join(dist, "archives", version+profile.Suffix())
+	archives := filepath.Join(dist, "archives", name)
 	require.NoError(t, os.MkdirAll(archives, 0o755))
 	return Launcher{Distribution: d, ArchiveDir: archives}
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -25,7 +26,7 @@ func TestController(t *testing.T) {
 func TestControllerVariants(t *testing.T) {
 	tier.Shard(t, "patch")
 	t.Parallel()
-	newest := newMetadataHarness(t, "4.3.1", "")
+	newest := newMetadataHarness(t, maventest.Target(t, "latest").Release.String(), "")
 	newest.compileTests(t, "rules", "controller")
 	newest.compileHistories(t)
 	ourTests := newest.classPath[:2:2] // these classes work with all Kafka versions

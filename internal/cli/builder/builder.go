@@ -47,6 +47,7 @@ func groups(env *cmdutil.Env) []cli.Group {
 				buildcmd.NewVerify(env),
 				deploycmd.NewImage(env),
 				deploycmd.NewTarball(env),
+				democmd.NewSmoke(env),
 				deploycmd.NewRelease(env),
 			},
 		},

@@ -59,6 +59,9 @@ func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooK
 	}
 
 	s.Observers = ParseObservers(common, zooKeeper).withNodes(views)
+	if view, found := lo.Find(views, func(view observerView) bool { return view.minimal }); found {
+		s.IgnoredSettings = slices.Sorted(slices.Values(view.ignored))
+	}
 	return nil
 }
 
@@ -69,7 +72,9 @@ type observerView struct {
 	config map[string]string
 	// hidden is set if the broker redacts the values, because it lacks the full patch and does not know the keys.
 	hidden bool
-	err    error
+	// ignored lists the settings among those keys.
+	ignored []string
+	err     error
 }
 
 // observerViews asks the live brokers concurrently, and marks the brokers that do not respond. After the first
@@ -146,6 +151,9 @@ func (c *Client) observerView(ctx context.Context, broker int32, withNode bool) 
 				node[entry.Name] = lo.FromPtr(entry.Value)
 			case entry.Value == nil:
 				view.hidden = view.hidden || isDefinedKey(entry.Name)
+				if SettingOf(entry.Name) != "" {
+					view.ignored = append(view.ignored, entry.Name)
+				}
 			default:
 				view.config[entry.Name] = *entry.Value
 			}

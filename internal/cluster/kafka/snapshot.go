@@ -47,6 +47,8 @@ type Snapshot struct {
 	// QuorumCommits reports that the quorum is not lost although NoController is set, because a broker has received new
 	// metadata meanwhile; see [Client.receivesMetadata].
 	QuorumCommits bool
+	// IgnoredSettings lists the keys of the stored observer settings, if a broker with the minimal profile ignores them.
+	IgnoredSettings []string
 	// CanEnableELR reports that eligible leader replicas (KIP-966) are supported, but not enabled.
 	CanEnableELR bool
 	Observers    Observers

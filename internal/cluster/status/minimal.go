@@ -6,6 +6,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/textutil"
 )
 
 func checkMinimalProfile(f *facts) *Finding {
@@ -14,6 +15,18 @@ func checkMinimalProfile(f *facts) *Finding {
 	}
 	return (&Finding{Nodes: f.snapshot.MinimalBrokers()}).explain("The minimal profile has no truncation guard, lag " +
 		"limit or lease: if a leader loses records, the observers delete them too.")
+}
+
+// checkSettingsIgnored finds the settings that remain from the full profile, or that were meant for it.
+func checkSettingsIgnored(f *facts) *Finding {
+	keys := f.snapshot.IgnoredSettings
+	if len(keys) == 0 {
+		return nil
+	}
+	finding := &Finding{Summary: "the minimal profile ignores stored settings", Nodes: f.snapshot.MinimalBrokers()}
+	return finding.explain("The minimal profile on %s ignores %s, and reads only observer.ids. Either install jars from "+
+		"'observer-patch apply --profile full', or delete these cluster defaults with kafka-configs.sh.",
+		textutil.Brokers(finding.Nodes), textutil.Sanitize(textutil.JoinFirst(keys)))
 }
 
 // withMinimalProfile replaces the commands that need the full profile with the manual procedure, or drops them.

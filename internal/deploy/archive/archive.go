@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	"github.com/samber/lo"
@@ -49,6 +50,8 @@ type Spec struct {
 	SHA512 string
 	// Tool is the observer-patch version recorded in the provenance.
 	Tool string
+	// Created is the time of the SBOM. If it is zero, that of the bundle applies.
+	Created time.Time
 	libs.Options
 }
 
@@ -175,7 +178,15 @@ func (d *distribution) patch(ctx context.Context, spec Spec) (*Result, error) {
 	result.Report = plan.Report
 	template := *d.tree[result.Replaced[0]]
 	template.Mode = 0o644
-	if err := d.extendNotice(template, spec.Bundle, plan.Replacements); err != nil {
+	err = d.editText(bundle.NoticeFile, template, func(text []byte) []byte {
+		return spec.Bundle.ExtendNotice(text, plan.Replacements)
+	})
+	if err == nil && len(plan.Replacements) > 0 {
+		err = d.editText(bundle.LicenseFile, template, func(text []byte) []byte {
+			return bundle.UpdateLicense(text, plan.Replacements)
+		})
+	}
+	if err != nil {
 		return nil, err
 	}
 	return result, d.addDocuments(result.Documents, template, documents)
@@ -256,6 +267,7 @@ func (d *distribution) documents(spec Spec, plan *libs.Plan) (map[string][]byte,
 		Scope:        sbomScope,
 		Jars:         jars,
 		Replacements: plan.Replacements,
+		Created:      spec.Created,
 	})
 	if err != nil {
 		return nil, err
@@ -278,9 +290,9 @@ func (d *distribution) documents(spec Spec, plan *libs.Plan) (map[string][]byte,
 	return documents, err
 }
 
-// extendNotice adds the changes to the distribution's NOTICE. If there is no NOTICE, h is the header of the new file.
-func (d *distribution) extendNotice(h tar.Header, b *bundle.Bundle, replacements []bundle.Replacement) (err error) {
-	name := path.Join(d.home, bundle.NoticeFile)
+// editText changes a file in the Kafka home. If the file is missing, it starts empty, with the header h.
+func (d *distribution) editText(file string, h tar.Header, edit func([]byte) []byte) (err error) {
+	name := path.Join(d.home, file)
 	var text []byte
 	if existing := d.tree[name]; existing != nil {
 		if existing.Typeflag != tar.TypeReg {
@@ -291,7 +303,7 @@ func (d *distribution) extendNotice(h tar.Header, b *bundle.Bundle, replacements
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	return d.putFile(name, &h, bytes.NewReader(b.ExtendNotice(text, replacements)))
+	return d.putFile(name, &h, bytes.NewReader(edit(text)))
 }
 
 // addDocuments creates dir and adds the documents to it, with the owner, mode and mtime of template.

@@ -115,6 +115,7 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 		return nil, err
 	}
 	if report.Patched {
+		report.checkProfile(h)
 		report.checkIDsFile(h, idsFile)
 		report.checkConfigs(h)
 	}

@@ -113,6 +113,7 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 	if before != nil && !before.interrupted {
+		op.warnOfSmallerProfile(b, op.installedProfile())
 		return op.checkSameBundle(set, before)
 	}
 
@@ -122,6 +123,7 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (
 		}
 	}
 
+	op.warnOfSmallerProfile(b, h.formerProfile())
 	if jars, err = h.planInstall(set, options.Log); err != nil {
 		return nil, err
 	}
@@ -375,5 +377,6 @@ func (h *Home) Rollback(ctx context.Context, options Options) (jars []Jar, err e
 	if err := op.checkRunning(jars); err != nil || options.DryRun {
 		return jars, err
 	}
+	h.rememberProfile()
 	return jars, op.restore(installed)
 }

@@ -34,6 +34,9 @@ const jdkLabel = "observer-patch.jdk"
 // filesDir is where the files of a platform are unpacked, below its temporary directory.
 const filesDir = "files"
 
+// ModeLabel is the label whose value is the bundle's mode: kraft, zk or both.
+const ModeLabel = "observer-patch.mode"
+
 // Spec holds the inputs of [Build].
 type Spec struct {
 	// Bundle provides the patched jars.
@@ -320,6 +323,9 @@ func (s Spec) replaceJars(
 		return err
 	}
 	report.Report = plan.Report
+	if err := checkMachine(files, unpatched.Env, report.Platform); err != nil {
+		return err
+	}
 	return checkJava(files, unpatched.Env, slices.Concat(plan.Kafka, plan.Libraries), report)
 }
 
@@ -411,6 +417,7 @@ func bundleLabels(s bundle.Statement) map[string]string {
 		"observer-patch.generation":            fmt.Sprint(d.Internal.Generation),
 		"observer-patch.hooks.sha256":          d.Internal.HooksSHA256,
 		"observer-patch.profile":               d.External.Profile,
+		ModeLabel:                              d.External.Mode,
 		"observer-patch.proof":                 d.External.Proof,
 		"observer-patch.tool":                  s.Tool(),
 	}

@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// addLicenseDocuments adds the list of changes to the NOTICE of a Kafka home, and adds [bundle.LicenseDocuments] in the
+// addLicenseDocuments adds the list of changes to the NOTICE of a Kafka home, updates its LICENSE, and adds [bundle.LicenseDocuments] in the
 // same place as in a tarball. These files go into the layer, because some tools drop OCI attachments when they copy an
 // image.
 func (s Spec) addLicenseDocuments(top layerBuilder, report *PlatformImage, files *tartree.Stack, home string) error {
@@ -27,14 +27,27 @@ func (s Spec) addLicenseDocuments(top layerBuilder, report *PlatformImage, files
 		top.add(path.Join(dir, name), header, content)
 	}
 
+	edit := func(name string, change func([]byte, []bundle.Replacement) []byte) error {
+		h := header
+		text, err := readText(files, name)
+		if err == nil {
+			h = *files.Tree[files.Tree.Resolve(name)]
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		top.add(name, h, change(text, report.Replacements))
+		return nil
+	}
+
 	notice := path.Join(home, bundle.NoticeFile)
-	text, err := readText(files, notice)
-	if err == nil {
-		header = *files.Tree[files.Tree.Resolve(notice)]
-	} else if !errors.Is(err, fs.ErrNotExist) {
+	if err := edit(notice, s.Bundle.ExtendNotice); err != nil {
 		return err
 	}
-	top.add(notice, header, s.Bundle.ExtendNotice(text, report.Replacements))
+	if len(report.Replacements) > 0 {
+		if err := edit(path.Join(home, bundle.LicenseFile), bundle.UpdateLicense); err != nil {
+			return err
+		}
+	}
 
 	if !slices.Contains(report.Notices, "/"+notice) {
 		report.Notices = append(report.Notices, "/"+notice)

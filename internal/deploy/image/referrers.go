@@ -94,6 +94,7 @@ func (s Spec) describe(report *PlatformImage, digest v1.Hash) (err error) {
 		Scope:        sbomScope,
 		Jars:         report.inventory,
 		Replacements: report.Replacements,
+		Created:      s.Created,
 	})
 	if err != nil {
 		return err

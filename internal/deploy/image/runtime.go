@@ -2,6 +2,8 @@ package image
 
 import (
 	"archive/tar"
+	"debug/elf"
+	"encoding/binary"
 	"fmt"
 	"path"
 	"slices"
@@ -46,6 +48,28 @@ func defaultCDSArchive(files tartree.Tree, env []string) string {
 		return ""
 	}
 	return archive
+}
+
+// checkMachine refuses a base whose Java or shell is built for another architecture than its platform says. It accepts
+// a program that is missing, or that is a script.
+func checkMachine(files *tartree.Stack, env []string, platform string) error {
+	want, isKnown := machines[withoutVariant(platform)]
+	for _, program := range []string{"java", "bash", "sh"} {
+		name := lookPath(files.Tree, env, program)
+		if !isKnown || name == "" || files.Tree[name].Typeflag != tar.TypeReg {
+			continue
+		}
+
+		var header elf.Header64 // the fields up to Machine are the same in a 32-bit file
+		if binary.Read(files.Open(name), binary.LittleEndian, &header) != nil || string(header.Ident[:4]) != elf.ELFMAG {
+			continue
+		}
+		if found := elf.Machine(header.Machine); found != want {
+			return refusef("the base is labeled %s, but /%s is built for %s instead of %s; use a base that was built for %[1]s",
+				platform, name, found, want)
+		}
+	}
+	return nil
 }
 
 // checkJava refuses a base whose JVM is too old for one of the new jars, and warns if the JVM's version is unknown.

@@ -92,6 +92,8 @@ type Plan struct {
 	options Options
 	// files maps the path of each jar in the result, including links, to a local file with its content.
 	files map[string]string
+	// newLibraries has the new jar of each element of Replacements.
+	newLibraries []contents
 	// swaps pairs each replaced jar with its replacement.
 	swaps []swap
 	// lostARM64 and lostAMD64 map the path of a replacement to an error if the old jar had native code for that
@@ -150,7 +152,24 @@ func NewPlan(ctx context.Context, base Base, b *bundle.Bundle, options Options) 
 	}
 
 	p.addLinks()
-	return p, p.replaceLibraries(ctx, classPaths)
+	if err := p.replaceLibraries(ctx, classPaths); err != nil {
+		return p, err
+	}
+	return p, p.readLegal()
+}
+
+// readLegal sets [bundle.Replacement.Legal].
+func (p *Plan) readLegal() error {
+	for i, library := range p.newLibraries {
+		err := jar.Inspect(library.file, func(j jar.Reader) (err error) {
+			p.Replacements[i].Legal, err = bundle.ReadLegal(library.Library, j)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("%s: %w", library.name, err)
+		}
+	}
+	return nil
 }
 
 // addLinks adds the jars that are links to p.files. A symbolic link to a patched jar gets the patched content, whereas

@@ -357,6 +357,7 @@ func (p *Plan) record(old, library contents) {
 	change := Change{Path: name, Old: old.name, File: library.file, Before: old.SHA256, After: library.SHA256}
 	p.Libraries = append(p.Libraries, change)
 	p.Replacements = append(p.Replacements, bundle.Replacement{Old: old.Resource(), New: library.Resource()})
+	p.newLibraries = append(p.newLibraries, library)
 	p.swaps = append(p.swaps, swap{old: old, library: library})
 	delete(p.files, old.name)
 	p.files[name] = library.file
@@ -368,6 +369,7 @@ func (p *Plan) recordAddition(dir string, library contents) {
 	library.Path = p.base.Root + name
 	p.Libraries = append(p.Libraries, Change{Path: name, File: library.file, After: library.SHA256})
 	p.Replacements = append(p.Replacements, bundle.Replacement{New: library.Resource()})
+	p.newLibraries = append(p.newLibraries, library)
 	p.files[name] = library.file
 }
 

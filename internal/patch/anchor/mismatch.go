@@ -93,8 +93,8 @@ func (m Mismatch) String() string {
 	}
 
 	if m.Cause == NoBlock {
-		b.WriteString(", but a statement cannot be added there; move the hunk into braces or above any annotation, " +
-			"or make it an expression")
+		b.WriteString(", but a statement cannot be added there; let the hunk replace that line with braces around both, " +
+			"as 'apply --partial' shows, or move it above any annotation")
 	}
 
 	fmt.Fprintf(&b, " (%s)", m.Pos)

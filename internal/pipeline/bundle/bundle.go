@@ -55,6 +55,8 @@ type Contents struct {
 	compile.Inputs
 	// Tool is the version of observer-patch.
 	Tool string
+	// Created is the time of the SBOM in RFC 3339, or empty for [versions.GenerationDate].
+	Created string
 	// Sources lists the sources jars if the code came from Maven. Commit is set instead if it came from git.
 	Sources []maven.Artifact
 	Commit  string

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	"github.com/google/uuid"
@@ -27,12 +28,19 @@ type Distribution struct {
 	// Jars lists the jars in the patched image or tarball.
 	Jars         []Library
 	Replacements []Replacement
+	// Created replaces the time of the bundle's SBOM, unless it is zero.
+	Created time.Time
 }
+
+// FormatTime returns a time in RFC 3339, or "" if it is zero.
+func FormatTime(t time.Time) string { return lo.Ternary(t.IsZero(), "", t.UTC().Format(time.RFC3339)) }
 
 // Replacement records that the library Old was replaced with New. If Old is zero, New was added.
 type Replacement struct {
 	Old Resource `json:"old,omitzero"`
 	New Resource `json:"new"`
+	// Legal is what the new jar contributes to the distribution's LICENSE and NOTICE.
+	Legal Legal `json:"-"`
 }
 
 // IsAddition reports whether New was added instead of replacing a library.
@@ -71,6 +79,7 @@ func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed [
 	identity := fmt.Appendln(nil, bom.SerialNumber, d.Base, d.Jars)
 	bom.SerialNumber = uuid.NewHash(sha256.New(), uuid.Nil, identity, 8).URN()
 	bom.Metadata = cmp.Or(bom.Metadata, &cdx.Metadata{})
+	bom.Metadata.Timestamp = cmp.Or(FormatTime(d.Created), bom.Metadata.Timestamp)
 	bom.Metadata.Component = &cdx.Component{
 		BOMRef:      ref,
 		Type:        d.Type,
@@ -163,6 +172,11 @@ func replacementNotice(replacements []Replacement) []byte {
 		}
 		text = fmt.Appendf(text, "%s %s (%s, SHA-256 %s)\n", action, path.Base(r.New.Name),
 			cmp.Or(r.New.URI, "no Maven coordinates"), r.New.Digest["sha256"])
+	}
+	for _, r := range lo.UniqBy(replacements, Replacement.newName) {
+		if r.Legal.Notice != "" {
+			text = fmt.Appendf(text, "\nThe NOTICE of %s:\n\n%s\n", r.newName(), r.Legal.Notice)
+		}
 	}
 	return text
 }

@@ -23,7 +23,7 @@ const OutputsFile = "outputs.lock"
 // target is a Kafka version with its build variant. Builds are compared with these digests to check that they are
 // reproducible.
 type Outputs struct {
-	// Targets maps a target name, such as "4.1.0-kraft", to one entry per JDK major version, in ascending order.
+	// Targets maps a target name, such as "4.1.0-kraft-minimal", to one entry per JDK major version, in ascending order.
 	Targets map[string][]LockedOutput `yaml:"targets"`
 }
 

@@ -87,6 +87,8 @@ type Internal struct {
 	Gradle compile.GradleRun `json:"gradle"`
 	// Unconfined lists the privileges that the build host could not drop for the compilers.
 	Unconfined []string `json:"unconfined,omitempty"`
+	// Created is the time that SOURCE_DATE_EPOCH has set, in RFC 3339.
+	Created string `json:"created,omitempty"`
 }
 
 // RunDetails identifies the builder. The invocation ID and timestamps are omitted for reproducibility.
@@ -127,6 +129,7 @@ func (c Contents) provenance() ([]byte, error) {
 		Scalac:       c.Scala,
 		Gradle:       c.Gradle,
 		Unconfined:   c.Unconfined,
+		Created:      c.Created,
 	}
 
 	if c.CustomPatch {

@@ -5,12 +5,16 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"slices"
+	"strings"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
 	"github.com/google/uuid"
 	"github.com/package-url/packageurl-go"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream/maven"
+	"observer-patch/internal/upstream/versions"
 )
 
 // purl returns the package URL of a Maven artifact, with any extra qualifiers.
@@ -90,11 +94,13 @@ func (c Contents) sbom() ([]byte, error) {
 	bom := cdx.NewBOM()
 	bom.SerialNumber = serialNumber(c.Jars)
 	bom.Metadata = &cdx.Metadata{
+		Timestamp: cmp.Or(c.Created, versions.GenerationDate),
+		Authors:   &[]cdx.OrganizationalContact{{Name: "observer-patch"}},
 		Component: &cdx.Component{
 			BOMRef:      "bundle",
 			Type:        cdx.ComponentTypeApplication,
 			Name:        "observer-patch-bundle",
-			Version:     c.Target.String(),
+			Version:     lo.Ternary(c.CustomPatch, c.Target.WithoutProfile(), c.Target.String()),
 			Description: "upstream Kafka " + c.Target.Release.String() + " with observer replicas",
 		},
 		Tools: &cdx.ToolsChoice{
@@ -106,7 +112,43 @@ func (c Contents) sbom() ([]byte, error) {
 	return encodeSBOM(bom)
 }
 
+// supplierOf returns who has made a component. For a library, its Maven group is the only name that every one has.
+func supplierOf(c cdx.Component) *cdx.OrganizationalEntity {
+	name := cmp.Or(c.Group, "unknown")
+	switch {
+	case c.Pedigree != nil || c.Type == cdx.ComponentTypeApplication || c.Type == cdx.ComponentTypeContainer:
+		name = "the builder of this document, with observer-patch"
+	case strings.HasPrefix(c.Group, "org.apache."):
+		name = "The Apache Software Foundation"
+	}
+	return &cdx.OrganizationalEntity{Name: name}
+}
+
+// addRelations sets the suppliers and the dependencies, which are among the NTIA's minimum elements. The subject depends
+// on its jars, and a jar on the libraries that are embedded in it, which follow it in the list.
+func addRelations(bom *cdx.BOM) {
+	subject := bom.Metadata.Component
+	subject.Supplier = supplierOf(*subject)
+
+	dependencies := []cdx.Dependency{{Ref: subject.BOMRef, Dependencies: &[]string{}}}
+	jar := 0
+	for i, c := range *bom.Components {
+		(*bom.Components)[i].Supplier = supplierOf(c)
+		parent := jar
+		if !slices.ContainsFunc(lo.FromPtr(c.Properties), func(p cdx.Property) bool { return p.Name == embeddedIn }) {
+			parent, jar = 0, len(dependencies)
+		}
+		dependencies[parent].Dependencies = new(append(lo.FromPtr(dependencies[parent].Dependencies), c.BOMRef))
+		dependencies = append(dependencies, cdx.Dependency{Ref: c.BOMRef})
+	}
+
+	// An entry without dependencies would claim that a library has none.
+	bom.Dependencies = new(lo.Filter(dependencies, func(d cdx.Dependency, _ int) bool { return d.Dependencies != nil }))
+}
+
 func encodeSBOM(bom *cdx.BOM) ([]byte, error) {
+	addRelations(bom)
+
 	var out bytes.Buffer
 	encoder := cdx.NewBOMEncoder(&out, cdx.BOMFileFormatJSON).SetPretty(true)
 	if err := encoder.EncodeVersion(bom, cdx.SpecVersion1_6); err != nil {

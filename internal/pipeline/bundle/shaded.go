@@ -57,6 +57,9 @@ func embeddedComponent(c Coordinates, jar string) cdx.Component {
 	part := licensedComponent(c, "")
 	part.BOMRef = jar + "#" + part.BOMRef
 	part.Hashes = nil
-	part.Properties = &[]cdx.Property{{Name: "observer-patch:embedded-in", Value: jar}}
+	part.Properties = &[]cdx.Property{{Name: embeddedIn, Value: jar}}
 	return part
 }
+
+// embeddedIn is the property whose value is the jar that contains a component.
+const embeddedIn = "observer-patch:embedded-in"

@@ -21,7 +21,7 @@ func (c *Contents) CopyBuildEnvironment(claimed Statement) {
 	c.JDK.Vendor = d.Internal.JDK.Vendor
 	c.Gradle = d.Internal.Gradle
 	c.Verdict.Gradle = c.Gradle
-	c.Unconfined = d.Internal.Unconfined
+	c.Unconfined, c.Created = d.Internal.Unconfined, d.Internal.Created
 
 	for i := range c.Verdict.Toolchain {
 		c.Verdict.Toolchain[i].Javac = "javac " + c.JDK.Version

@@ -159,29 +159,29 @@ func TestTargets(t *testing.T) {
 		scala   string
 		want    string
 	}{
-		{name: "the defaults", version: "3.7.1", want: "3.7.1-both"},
+		{name: "the defaults", version: "3.7.1", want: "3.7.1-both-minimal"},
 		{
 			name:    "an explicit mode and Scala version",
 			version: "3.7.1",
 			mode:    "zk",
 			scala:   "2.12",
-			want:    "3.7.1-zk-scala2.12",
+			want:    "3.7.1-zk-scala2.12-minimal",
 		},
 		{
 			name:    "all modes and Scala versions",
 			version: "3.7.1",
 			mode:    "all",
 			scala:   "all",
-			want:    "3.7.1-both 3.7.1-both-scala2.12 3.7.1-zk 3.7.1-zk-scala2.12 3.7.1-kraft 3.7.1-kraft-scala2.12",
+			want:    "3.7.1-both-minimal 3.7.1-both-scala2.12-minimal 3.7.1-zk-minimal 3.7.1-zk-scala2.12-minimal 3.7.1-kraft-minimal 3.7.1-kraft-scala2.12-minimal",
 		},
 		{
 			name:    "the default Scala version is not in the name",
 			version: "4.1.0",
 			mode:    "kraft",
 			scala:   "2.13",
-			want:    "4.1.0-kraft",
+			want:    "4.1.0-kraft-minimal",
 		},
-		{name: "a range", version: "~4.3", want: "4.3.0-kraft 4.3.1-kraft"},
+		{name: "a range", version: "~4.3", want: "4.3.0-kraft-minimal 4.3.1-kraft-minimal"},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

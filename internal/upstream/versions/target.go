@@ -25,23 +25,15 @@ func (m Mode) Includes(want Mode) bool { return m == want || m == Both }
 type Profile string
 
 const (
-	// Full is the whole patch, and the default.
-	Full Profile = "full"
-	// Minimal supports only observers that are configured in the observer.ids file, and includes the fixes for upstream's
-	// defects.
+	// Minimal, the default, supports only observers that are configured in the observer.ids file, and includes the fixes
+	// for upstream's defects.
 	Minimal Profile = "minimal"
+	// Full is the whole patch.
+	Full Profile = "full"
 )
 
 // Profiles lists the profiles, the default first. Every profile is available for every Kafka version.
-var Profiles = []Profile{Full, Minimal}
-
-// Suffix returns what the profile adds to the name of an output: "-minimal", or nothing for the default.
-func (p Profile) Suffix() string {
-	if p == Minimal {
-		return "-" + string(p)
-	}
-	return ""
-}
+var Profiles = []Profile{Minimal, Full}
 
 // Release is one Kafka version, as described in versions.yaml.
 type Release struct {
@@ -78,14 +70,16 @@ type Target struct {
 	Profile Profile
 }
 
-// String returns the name of the target's output directory:
-// <release>-<mode>[-scala2.12][-minimal].
-func (t Target) String() string {
+// String returns the name of the target's output directory: RELEASE-MODE[-scala2.12]-PROFILE.
+func (t Target) String() string { return t.WithoutProfile() + "-" + string(t.Profile) }
+
+// WithoutProfile is like [Target.String], for a build that does not contain the observer patch.
+func (t Target) WithoutProfile() string {
 	s := t.Release.String() + "-" + string(t.Mode)
 	if t.Scala != t.Release.Scala[0] {
 		s += "-scala" + t.Scala
 	}
-	return s + t.Profile.Suffix()
+	return s
 }
 
 // UpstreamImage returns the name of upstream's image for the target, or "" if none is known to exist. Upstream's images

@@ -107,7 +107,7 @@ func TestPageDescribesTheMethodOfItsRun(t *testing.T) {
 // The guides print the current settings next to the stored results, so a run with other settings must be labeled stale.
 func TestRunWithOtherSettingsIsStale(t *testing.T) {
 	jars := map[string]string{"kafka.jar": "aa"}
-	locked := map[string][]bundle.LockedOutput{"4.1.0-kraft": {{Jars: jars}}}
+	locked := map[string][]bundle.LockedOutput{"4.1.0-kraft-full": {{Jars: jars}}}
 	current := evidence.Current{Outputs: bundle.Outputs{Targets: locked}}
 	for _, e := range []Experiment{failover, zoneOutage, replication} {
 		t.Run(e.Name, func(t *testing.T) {

@@ -30,7 +30,8 @@ func TestApplyFromGit(t *testing.T) {
 	var result clitest.Result
 	framework.ShareJars(t, version, func() string {
 		tag = clitest.NewTag(t, version, clitest.BlockedWrapper)
-		result = clitest.Run(t, append([]string{"apply", "--version", version, "--out", out}, tag.Flags()...)...)
+		args := []string{"apply", "--version", version, "--profile", "full", "--out", out}
+		result = clitest.Run(t, append(args, tag.Flags()...)...)
 		require.Equal(t, exit.Done, result.Code, result.Stderr)
 		return dir
 	})

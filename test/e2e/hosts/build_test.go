@@ -15,6 +15,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/maventest"
@@ -35,7 +36,7 @@ func TestOldestTools(t *testing.T) {
 	h.checkOut()
 
 	h.mustRun("umask 077 && make kafka VERSION=4.1.0 ARGS=--source=maven")
-	h.requireBundle("dist/4.1.0-kraft", "8.9", framework.Bundle(t, "4.1.0"))
+	h.requireBundle("dist/4.1.0-kraft-minimal", "8.9", framework.BundleWith(t, "4.1.0", versions.Minimal))
 }
 
 // This host imitates CodeBuild on Amazon Linux. JAVA_HOME contains only links, as with Homebrew.
@@ -54,7 +55,7 @@ func TestUserWithoutPasswdEntry(t *testing.T) {
 	before := strings.Fields(h.mustRun("ls -A"))
 
 	h.mustRun("make kafka VERSION=4.1.0 ARGS=--source=maven")
-	h.requireBundle("dist/4.1.0-kraft", "8.10.2", framework.Bundle(t, "4.1.0"))
+	h.requireBundle("dist/4.1.0-kraft-minimal", "8.10.2", framework.BundleWith(t, "4.1.0", versions.Minimal))
 	assert.ElementsMatch(t, append(before, "bin", "dist"), strings.Fields(h.mustRun("ls -A")))
 	h.mustRun(`test -d "$HOME/.m2/repository/org/apache/kafka"`)
 }
@@ -68,7 +69,7 @@ func TestNewestTools(t *testing.T) {
 	h.useTurkish()
 
 	h.mustRun("observer-patch apply --source maven " + kafka)
-	h.requireBundle("dist/"+kafka+"-kraft", "9.3.1", referenceBundle(t, kafka, jdk))
+	h.requireBundle("dist/"+kafka+"-kraft-minimal", "9.3.1", referenceBundle(t, kafka, jdk))
 	h.mustRun(`test -d "$HOME/.m2/repository/org/apache/kafka"`)
 }
 
@@ -76,7 +77,7 @@ func TestNewestTools(t *testing.T) {
 func referenceBundle(t *testing.T, kafka, jdk string) string {
 	out := t.TempDir()
 	clitest.MustRun(t, "apply", kafka, "--no-gradle", "--jdk", jdk, "--out", out)
-	return filepath.Join(out, kafka+"-kraft")
+	return filepath.Join(out, kafka+"-kraft-minimal")
 }
 
 // requireBundle requires that the given version of Gradle has run, and that the bundle in dir has the same jars as the

@@ -42,21 +42,24 @@ func (e *example) runWorkflow(t *testing.T) week {
 	require.NoError(t, yaml.Unmarshal([]byte(clitest.ReadFile(t, workflowFile)), &workflow))
 
 	temp := t.TempDir()
-	addedPath := clitest.TempFile(t, "path", "")
-	secrets := strings.NewReplacer("${{ secrets.SIGNING_KEY }}", clitest.ReadFile(t, e.key))
+	addedPath, outputs := clitest.TempFile(t, "path", ""), clitest.TempFile(t, "outputs", "")
 	framework.Exec(t, "git", "clean", "-fdX")
 
+	// Both jobs share one directory here. The base has no Java, so the step with the smoke test is left out.
 	w := week{steps: map[string]clitest.Result{}}
-	for _, step := range workflow.Jobs["release"].Steps {
+	for _, step := range append(workflow.Jobs["test"].Steps, workflow.Jobs["release"].Steps...) {
 		isSkipped := w.failed != "" && step.If != "${{ !cancelled() }}"
-		if step.ID == "" || isSkipped {
+		if _, hasRun := w.steps[step.ID]; step.ID == "" || step.ID == "smoke" || isSkipped || hasRun {
 			continue
 		}
 
+		secrets := strings.NewReplacer("${{ secrets.SIGNING_KEY }}", clitest.ReadFile(t, e.key),
+			"${{ needs.test.outputs.lock }}", strings.TrimPrefix(clitest.ReadFile(t, outputs), "lock="))
 		cmd := exec.CommandContext(t.Context(), "bash", "-e", "-o", "pipefail", "-c", step.Run)
 		cmd.Env = append(os.Environ(),
 			"RUNNER_TEMP="+temp,
 			"GITHUB_PATH="+addedPath,
+			"GITHUB_OUTPUT="+outputs,
 			"GITHUB_STEP_SUMMARY="+filepath.Join(temp, "summary"),
 			"PATH="+strings.ReplaceAll(clitest.ReadFile(t, addedPath), "\n", ":")+os.Getenv("PATH"))
 		for _, variables := range []map[string]string{workflow.Env, step.Env} {

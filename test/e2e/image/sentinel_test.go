@@ -11,15 +11,15 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
 
-// These tests run ci/sentinel-downloads, the weekly job that patches and starts Kafka's official image and tarball.
-// Local servers replace the download sites. The tests are in one package because both use the same fixed broker port.
+// These tests run ci/sentinel-downloads, the weekly job that patches Kafka's official image and tarball, and runs the
+// smoke test on them. Local servers replace the download sites.
 
 func TestSentinelStartsPublishedImage(t *testing.T) {
 	tier.Shard(t, "images")
@@ -43,15 +43,6 @@ func TestSentinelStartsPublishedTarball(t *testing.T) {
 	out, err := sentinelDownloads(t, "tarball", framework.Tool(t))
 	require.NoError(t, err, out)
 
-	t.Run("a broker that is not patched fails", func(t *testing.T) {
-		copier := filepath.Join(t.TempDir(), "copier")
-		require.NoError(t, os.WriteFile(copier, []byte("#!/bin/sh\ncp \"$4\" \"$8\"\n"), 0o755))
-		t.Setenv("BROKER_TIMEOUT", "30")
-		out, err := sentinelDownloads(t, "tarball", copier)
-		require.Error(t, err)
-		assert.Contains(t, out, "does not show observer.broker.ids")
-	})
-
 	t.Run("a damaged download fails", func(t *testing.T) {
 		require.NoError(t, os.Truncate(archive, 1<<20))
 		out, err := sentinelDownloads(t, "tarball", framework.Tool(t))
@@ -62,7 +53,7 @@ func TestSentinelStartsPublishedTarball(t *testing.T) {
 func sentinelDownloads(t *testing.T, kind, tool string) (string, error) {
 	t.Helper()
 	script := framework.RepositoryPath(t, "ci/sentinel-downloads")
-	bundle := framework.Bundle(t, framework.Version)
+	bundle := framework.BundleWith(t, framework.Version, versions.Minimal)
 	out, err := exec.CommandContext(t.Context(), script, kind, tool, bundle, framework.Version).CombinedOutput()
 	return string(out), err
 }
@@ -74,13 +65,12 @@ func publishDistribution(t *testing.T, dir string) (archive string) {
 	home := filepath.Join(dir, name)
 	framework.CopyStockJars(t, framework.Version, filepath.Join(home, "libs"))
 	require.NoError(t, os.Mkdir(filepath.Join(home, "bin"), 0o755))
-	java := framework.Stock(t, framework.Version).JDK.Tool("java")
 	for script, class := range map[string]string{
-		"kafka-storage.sh":      "kafka.tools.StorageTool",
-		"kafka-server-start.sh": "kafka.Kafka",
-		"kafka-configs.sh":      "kafka.admin.ConfigCommand",
+		"kafka-storage.sh": "kafka.tools.StorageTool", "kafka-server-start.sh": "kafka.Kafka",
 	} {
-		text := "#!/bin/sh\nexec '" + java + `' -XX:TieredStopAtLevel=1 -cp "${0%/*}/../libs/*" ` + class + ` "$@"`
+		// Like upstream's scripts, these write to the Kafka home unless LOG_DIR is set.
+		text := "#!/bin/sh\nmkdir -p \"${LOG_DIR:-${0%/*}/../logs}\"\n" +
+			`exec "${JAVA_HOME:+$JAVA_HOME/bin/}java" $KAFKA_OPTS -cp "${0%/*}/../libs/*" ` + class + ` "$@"`
 		require.NoError(t, os.WriteFile(filepath.Join(home, "bin", script), []byte(text), 0o755))
 	}
 	archive = home + ".tgz"

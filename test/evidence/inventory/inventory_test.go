@@ -50,7 +50,7 @@ func locking(patches ...evidence.Patch) evidence.Current {
 	locked := lo.Map(patches, func(p evidence.Patch, _ int) bundle.LockedOutput {
 		return bundle.LockedOutput{JDK: ReleaseJDK, Diff: p.Diff, Jars: p.Jars}
 	})
-	return evidence.Current{Outputs: bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft": locked}}}
+	return evidence.Current{Outputs: bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft-full": locked}}}
 }
 
 func renderIndex(t *testing.T, runs ...Run) string {
@@ -179,7 +179,7 @@ func TestClaimsQuoteTheWorstRun(t *testing.T) {
 		runs Runs
 		want string
 	}{
-		{name: "a single run", runs: Runs{good}, want: "| 1.2 s | [S17 on 4.1.0-kraft](4.1.0.md#s17-kraft) |"},
+		{name: "a single run", runs: Runs{good}, want: "| 1.2 s | [S17 on 4.1.0-kraft-full](4.1.0.md#s17-kraft-full) |"},
 		{name: "the slowest run is quoted", runs: Runs{good, slow, good}, want: "| 1.9 s |"},
 		{name: "a failed run hides the figure", runs: Runs{good, failed, good}, want: "| **not shown: fail** |"},
 		{name: "a current run is preferred", runs: Runs{stale, good}, want: "| 1.2 s |"},
@@ -206,7 +206,7 @@ func TestNoFiguresWithoutResults(t *testing.T) {
 
 func TestIndexExplainsFailedRuns(t *testing.T) {
 	failed := Run{Run: storeRun(t, t.TempDir(), newPlan(t, "S17"))}
-	assert.Contains(t, renderIndex(t, failed), "(4.1.0.md#s17-kraft). **Verdict: fail.** "+failed.Outcome.Reason())
+	assert.Contains(t, renderIndex(t, failed), "(4.1.0.md#s17-kraft-full). **Verdict: fail.** "+failed.Outcome.Reason())
 }
 
 // The run ends early, with a false failover and an outage that spans a fault and never ends.
@@ -238,7 +238,7 @@ func TestMatrixCellShowsEveryVerdict(t *testing.T) {
 		p.Seed = uint64(i + 1)
 		runs = append(runs, Run{Run: evidence.Run{Plan: p, Outcome: scenario.Outcome{Verdict: verdict}}})
 	}
-	assert.Equal(t, "[pass](4.1.0.md#s16-seed1-kraft), [fail](4.1.0.md#s16-seed2-kraft)", matrixCell(soak, runs))
+	assert.Equal(t, "[pass](4.1.0.md#s16-seed1-kraft-full), [fail](4.1.0.md#s16-seed2-kraft-full)", matrixCell(soak, runs))
 }
 
 // With an empty outputs.lock, every result that is stored in the repository counts as stale.

@@ -57,7 +57,7 @@ func soakTable(soak Runs) *report.Table {
 }
 
 // matrix returns the fault matrix, a table of verdicts with a row per scenario and a column per target (such as
-// "4.1.0-kraft").
+// "4.1.0-kraft-full").
 func matrix(runs Runs) *report.Table {
 	targets := runs.targets()
 	table := report.NewTable(append([]string{"scenario"}, targets...)...)
@@ -134,7 +134,7 @@ func (r Run) setup() []string {
 // describe appends the run's section. setup is the number of its entry under "Setups".
 func (r Run) describe(page *report.Page, s scenario.Scenario, setup int) {
 	p := r.Plan
-	page.Heading(2, "%s (%s%s)", evidence.Name(p), p.Mode, p.Profile.Suffix())
+	page.Heading(2, "%s (%s)", evidence.Name(p), evidence.Variant(p))
 	page.Textf("Verdict: **%s**. Scenario: %s. Expected: %s.", r.Outcome.Verdict, s.Title, s.Expect)
 	page.Textf("%s, commit %s. %d brokers, dedicated controllers: %d, observers %v, replicas `%v`. %s, %s. %s, %s.",
 		p.Date, p.Commit, p.Brokers, p.Controllers, p.Observers, p.Assignment, p.Java, p.Machine,

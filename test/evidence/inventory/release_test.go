@@ -71,7 +71,7 @@ func TestReleaseTasks(t *testing.T) {
 		{name: "nothing is recorded", change: func(f *releaseFixture) { f.Inventory = Inventory{} }, want: MakeTargets()},
 		{
 			name:   "a target is locked only for another JDK",
-			change: func(f *releaseFixture) { f.Current.Outputs.Targets["4.1.0-kraft"][0].JDK = 21 },
+			change: func(f *releaseFixture) { f.Current.Outputs.Targets["4.1.0-kraft-full"][0].JDK = 21 },
 			want:   []string{"evidence-lock"},
 		},
 		{
@@ -201,7 +201,7 @@ func TestPlans(t *testing.T) {
 			targets: []string{"4.1.0-kraft-minimal", "3.7.1-zk-minimal"},
 			ids:     slices.Concat(scenario.Basic, withZooKeeper),
 		},
-		{name: "zookeeper", targets: []string{"3.9.2-zk"}, ids: withZooKeeper},
+		{name: "zookeeper", targets: []string{"3.9.2-zk-full"}, ids: withZooKeeper},
 		{name: "3.9.2-kraft-minimal", targets: []string{"3.9.2-kraft-minimal"}, ids: scenario.Basic},
 	} {
 		t.Run(tc.name+" runs the basic scenarios", func(t *testing.T) {

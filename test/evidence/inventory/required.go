@@ -75,7 +75,7 @@ func MakeTargets() []string {
 	)
 }
 
-// Plans returns the runs of a [Part], or of any column of the fault matrix, such as "3.9.2-zk" or "3.7.1-zk-minimal".
+// Plans returns the runs of a [Part], or of any column of the fault matrix, such as "3.9.2-zk-full" or "3.7.1-zk-minimal".
 func Plans(name string) ([]scenario.Plan, error) {
 	var partNames []string
 	for _, part := range Parts() {
@@ -87,12 +87,12 @@ func Plans(name string) ([]scenario.Plan, error) {
 
 	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
 		for _, profile := range versions.Profiles {
-			if version, found := strings.CutSuffix(name, "-"+string(mode)+profile.Suffix()); found {
+			if version, found := strings.CutSuffix(name, "-"+string(mode)+"-"+string(profile)); found {
 				return column(version, mode, profile), nil
 			}
 		}
 	}
-	return nil, fmt.Errorf("unknown part %q: expected %s, or a column of the fault matrix such as 3.9.2-zk",
+	return nil, fmt.Errorf("unknown part %q: expected %s, or a column of the fault matrix such as 3.9.2-zk-full",
 		name, strings.Join(partNames, ", "))
 }
 

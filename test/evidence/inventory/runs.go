@@ -38,11 +38,11 @@ func (r Run) version() string { return r.Plan.Release }
 
 // link returns a link from the root to the run's section, e.g. "4.1.0.md#s17-kraft".
 func (r Run) link(text string) string {
-	section := strings.ToLower(evidence.Name(r.Plan)) + "-" + string(r.Plan.Mode) + r.Plan.Profile.Suffix()
+	section := strings.ToLower(evidence.Name(r.Plan)) + "-" + evidence.Variant(r.Plan)
 	return report.Link(text, r.Plan.Release+".md#"+section)
 }
 
-// title returns a link to the run, with a text such as "S17 on 4.1.0-kraft".
+// title returns a link to the run, with a text such as "S17 on 4.1.0-kraft-full".
 func (r Run) title() string { return r.link(evidence.Name(r.Plan) + " on " + r.target()) }
 
 // Duration returns the named measurement, or 0.
@@ -82,7 +82,7 @@ func (runs Runs) OfScenario(id string) Runs {
 	return lo.Filter(runs, func(r Run, _ int) bool { return r.Plan.Scenario == id })
 }
 
-// OfTarget returns the runs of a target, such as "4.1.0-kraft".
+// OfTarget returns the runs of a target, such as "4.1.0-kraft-full".
 func (runs Runs) OfTarget(target string) Runs {
 	return lo.Filter(runs, func(r Run, _ int) bool { return r.target() == target })
 }

@@ -116,10 +116,10 @@ func TestReadCommit(t *testing.T) {
 		{
 			name: "everything that recording evidence writes",
 			change: files{
-				"evidence/mutation.json":             "after",
-				"evidence/4.1.0-kraft/S1.events.zst": "after",
-				"outputs.lock":                       "after",
-				"docs/operate/tuning.md":             "after",
+				"evidence/mutation.json":                  "after",
+				"evidence/4.1.0-kraft-full/S1.events.zst": "after",
+				"outputs.lock":                            "after",
+				"docs/operate/tuning.md":                  "after",
 			},
 			clean: true,
 		},

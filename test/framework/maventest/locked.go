@@ -38,10 +38,10 @@ func Matrix(t testing.TB) *versions.Matrix {
 	return matrix
 }
 
-// Target returns the default build target of a Kafka version: its first mode and its first Scala version.
+// Target returns the build target with the full profile, and a Kafka version's first mode and Scala version.
 func Target(t testing.TB, version string) versions.Target {
 	t.Helper()
-	target, err := Matrix(t).Target(version, versions.Variant{})
+	target, err := Matrix(t).Target(version, versions.Variant{Profile: string(versions.Full)})
 	require.NoError(t, err)
 	return target
 }
@@ -50,7 +50,8 @@ func Target(t testing.TB, version string) versions.Target {
 // but only the full profile.
 func Targets(t testing.TB, selection string) []versions.Target {
 	t.Helper()
-	targets, err := Matrix(t).Targets([]string{selection}, versions.Variant{Mode: versions.All, Scala: versions.All})
+	variant := versions.Variant{Mode: versions.All, Scala: versions.All, Profile: string(versions.Full)}
+	targets, err := Matrix(t).Targets([]string{selection}, variant)
 	require.NoError(t, err)
 	return targets
 }

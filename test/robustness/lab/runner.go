@@ -41,7 +41,7 @@ type Runner struct {
 // NotApplicable is the verdict of a scenario that does not apply to a Kafka version or controller mode.
 const NotApplicable = "not applicable"
 
-// Summary is the outcome of one scenario on one target, such as 4.1.0-kraft. Path is the file with its history.
+// Summary is the outcome of one scenario on one target, such as 4.1.0-kraft-full. Path is the file with its history.
 type Summary struct {
 	Target   string        `json:"target"`
 	Scenario string        `json:"scenario"`
@@ -184,7 +184,8 @@ func (r *Runner) runOne(ctx context.Context, p scenario.Plan, opt Options) (Summ
 		}
 	}
 	if p.Next != "" {
-		target, err := r.Upstream.Matrix.Target(p.Next, versions.Variant{Mode: string(versions.KRaft), Scala: r.NextScala})
+		variant := versions.Variant{Mode: string(versions.KRaft), Scala: r.NextScala, Profile: string(p.Profile)}
+		target, err := r.Upstream.Matrix.Target(p.Next, variant)
 		if err != nil {
 			return sum, err
 		}

@@ -106,7 +106,7 @@ func TestLocalDefectsDoNotPass(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			run, err := evidence.Evaluate("../../../evidence/4.1.0-kraft/" + tc.run + ".events.zst")
+			run, err := evidence.Evaluate("../../../evidence/4.1.0-kraft-full/" + tc.run + ".events.zst")
 			require.NoError(t, err)
 			require.Equal(t, scenario.Pass, run.Outcome.Verdict, run.Outcome.Reason())
 			o := evaluateCorrupted(t, run, tc.corrupt)

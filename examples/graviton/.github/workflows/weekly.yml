@@ -1,4 +1,4 @@
-# Builds and publishes the image that observer-patch.yaml describes, on the newest base image. Then commits
+# Builds, tests and publishes the image that observer-patch.yaml describes, on the newest base image. Then commits
 # observer-patch.lock, and reports outdated components. See README.md.
 name: weekly
 on:
@@ -8,8 +8,7 @@ on:
     branches: [main]
   workflow_dispatch:
 permissions:
-  contents: write
-  id-token: write
+  contents: read
 env:
   TOOL_REPOSITORY: PASTE-THE-URL-OF-OBSERVER-PATCH
   TOOL_COMMIT: PASTE-A-REVIEWED-COMMIT
@@ -19,7 +18,49 @@ defaults:
   run:
     shell: bash
 jobs:
+  # This job executes the image, so it has no secrets, and runs on a runner of its own.
+  test:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    outputs:
+      lock: ${{ steps.lock.outputs.lock }}
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false # Gradle could read the token
+      - uses: actions/setup-java@b6effb05e454b25005698d916606bdc6ffcbf961 # v5.7.0
+        with:
+          distribution: corretto
+          java-version: "21"
+      - name: Build observer-patch
+        id: tool
+        run: |
+          if [[ ! $TOOL_COMMIT =~ ^[0-9a-f]{40}$ ]]; then
+            echo "TOOL_COMMIT is '$TOOL_COMMIT'; set it to the full ID of a commit" >&2
+            exit 1
+          fi
+          git init --quiet "$RUNNER_TEMP/tool"
+          cd "$RUNNER_TEMP/tool"
+          git fetch --depth 1 "$TOOL_REPOSITORY" "$TOOL_COMMIT"
+          git checkout --quiet "$TOOL_COMMIT"
+          make build
+          echo "$PWD/bin" >> "$GITHUB_PATH"
+      # The lock has the image's digest. It is handed on before the image has run.
+      - name: Build the image
+        id: lock
+        run: |
+          ./download-kafka
+          observer-patch release --update --no-push
+          echo "lock=$(gzip < observer-patch.lock | base64 --wrap=0)" >> "$GITHUB_OUTPUT"
+      - name: Smoke test
+        id: smoke
+        run: observer-patch smoke dist/image.tar
+
   release:
+    needs: test
+    permissions:
+      contents: write
+      id-token: write
     runs-on: ubuntu-24.04-arm
     timeout-minutes: 60
     steps:
@@ -44,12 +85,15 @@ jobs:
           make build
           echo "$PWD/bin" >> "$GITHUB_PATH"
       # Upstream's Gradle build runs third-party code, so it runs before the signing key and the registry credentials
-      # are available.
-      - name: Build Kafka
+      # are available. Without --update, the command fails unless the image has the digest that was tested.
+      - name: Build the image again
         id: build
+        env:
+          LOCK: ${{ needs.test.outputs.lock }}
         run: |
           ./download-kafka
-          observer-patch release --update --no-push
+          echo "$LOCK" | base64 --decode | gunzip > observer-patch.lock
+          observer-patch release --no-push
       - uses: aws-actions/configure-aws-credentials@61815dcd50bd041e203e49132bacad1fd04d2708 # v5.1.1
         with:
           role-to-assume: ${{ vars.AWS_ROLE }}

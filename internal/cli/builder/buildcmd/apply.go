@@ -28,7 +28,7 @@ The patched files are compiled directly with javac and scalac, and their classes
 published jars. Gradle builds the same sources, and its classes must agree. Nothing that Gradle writes is shipped.
 
 The output is a bundle: a directory with the jars, NOTICE, SBOM and provenance. It is named after the target
-(the Kafka version and mode), for example dist/4.1.0-kraft. If Gradle runs, its log and the patched sources
+(the Kafka version and mode), for example dist/4.1.0-kraft-minimal. If Gradle runs, its log and the patched sources
 are written next to it.
 
 If git is unreachable, the sources are downloaded from Maven. If Kafka's own Gradle build does not finish, a
@@ -91,6 +91,9 @@ func (o *buildOptions) checkFlags(f *pflag.FlagSet) error {
 	if o.partial && o.sel.Profile != "" && o.sel.Profile != string(versions.Full) {
 		return errkind.Invalid.Errorf("--partial writes a tree for 'anchors import', which needs the full profile; " +
 			"omit --profile. The minimal profile uses the same anchors")
+	}
+	if o.partial {
+		o.sel.Profile = string(versions.Full)
 	}
 	return nil
 }

@@ -49,7 +49,7 @@ func TestFallbackCompilesWhatTheTagLacks(t *testing.T) {
 	after := before + "class Added { }\n"
 	patch := clitest.TempFile(t, "fix.diff", string(diff.Diff("a/"+file, []byte(before), "b/"+file, []byte(after))))
 
-	for name, args := range map[string][]string{"3.6.2-both": nil, "3.6.2-both-patch": {"--only-patch", patch}} {
+	for name, args := range map[string][]string{"3.6.2-both-minimal": nil, "3.6.2-both-patch": {"--only-patch", patch}} {
 		result, out := applyTag(t, tag, append(args, "3.6.2")...)
 		require.Equal(t, exit.Done, result.Code, result.Stderr)
 		requireGradleBuild(t, filepath.Join(out, name), compile.GeneratedBuild)

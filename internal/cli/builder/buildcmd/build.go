@@ -1,5 +1,5 @@
 // Package buildcmd implements the commands that build and verify patched jars. A target is a Kafka version with its
-// build variant, such as 4.1.0-kraft. A bundle is the output directory with a target's jars and compliance documents.
+// build variant, such as 4.1.0-kraft-minimal. A bundle is the output directory with a target's jars and compliance documents.
 package buildcmd
 
 import (
@@ -15,6 +15,7 @@ import (
 	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/recipe"
 	"observer-patch/internal/textutil"
 )
 
@@ -67,6 +68,10 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	}
 
 	if printer.advisories, err = env.Advisories(); err != nil {
+		return err
+	}
+
+	if p.Created, err = recipe.SourceDate(); err != nil {
 		return err
 	}
 
@@ -186,7 +191,7 @@ func (o *buildOptions) writeOutputs(ctx context.Context, b *pipeline.Build, path
 }
 
 // Build runs 'apply --no-gradle' for a Kafka version without printing the stages, and writes the bundle under dir.
-func Build(ctx context.Context, env *cmdutil.Env, version, dir string) error {
-	o := buildOptions{sel: cmdutil.TargetFlags{Versions: []string{version}}, out: dir, noGradle: true}
+func Build(ctx context.Context, env *cmdutil.Env, selection cmdutil.TargetFlags, dir string) error {
+	o := buildOptions{sel: selection, out: dir, noGradle: true}
 	return o.run(ctx, env)
 }

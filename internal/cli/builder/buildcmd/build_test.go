@@ -123,7 +123,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 	data := clitest.Data(t)
 	clitest.RemoveVersion(t, data, version)
 	out := filepath.Join(t.TempDir(), "my dist")
-	dir := filepath.Join(out, "4.3.0-kraft-with-patches")
+	dir := filepath.Join(out, "4.3.0-kraft-minimal-with-patches")
 
 	built := t.Run("build", func(t *testing.T) {
 		useUnusualEnvironment(t)

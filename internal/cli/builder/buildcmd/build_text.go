@@ -269,10 +269,13 @@ func (s *buildPrinter) nextSteps(b *pipeline.Build, paths outputPaths) string {
 	}
 
 	dir := textutil.ShellQuote(paths.Bundle)
-	steps := fmt.Sprintf("observer-patch install %[1]s --kafka-home /opt/kafka\n"+
+	steps := fmt.Sprintf("%[2]s smoke %[1]s\n"+
+		"then: observer-patch install %[1]s --kafka-home /opt/kafka\n"+
 		"  or: %[2]s image %[1]s %[3]s --push REGISTRY/kafka:%[4]s-observer",
 		dir, s.env.Invocation(), baseFlags(b.Target), b.Target.Release)
-	if b.Target.Profile == versions.Minimal {
+	if b.CustomPatch { // the smoke test needs observers
+		_, steps, _ = strings.Cut(steps, "then: ")
+	} else if b.Target.Profile == versions.Minimal {
 		steps += "\nthen: observer-patch help minimal-profile"
 	}
 	if b.InliningUnchecked {

@@ -35,7 +35,7 @@ func TestGenerateNamesDiffAfterExtraPatch(t *testing.T) {
 	fix := clitest.TempFile(t, "fix.diff", insertIntoPartition("    require(true)").Diff(t, "4.1.0"))
 	out := t.TempDir()
 	clitest.MustRun(t, "generate", "4.1.0", "--with-patch", fix, "--out", out)
-	assert.FileExists(t, filepath.Join(out, "4.1.0-kraft-with-patches.diff"))
+	assert.FileExists(t, filepath.Join(out, "4.1.0-kraft-minimal-with-patches.diff"))
 }
 
 // Maven, a directory and git give the same diff and the same patched tree.

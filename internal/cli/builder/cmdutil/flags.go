@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -38,12 +39,13 @@ func (s *TargetFlags) AddFlagsAndArgs(cmd *cobra.Command) {
 	}
 }
 
-// AddFlags registers --version, --mode, --scala and --profile.
+// AddFlags registers --version, --mode, --scala and --profile. If s has a profile, it is the default.
 func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.Versions, "version", nil, VersionsHelp)
 	f.StringVar(&s.Mode, "mode", "", ModeHelp+"; default: both for 3.x, otherwise kraft")
 	f.StringVar(&s.Scala, "scala", "", "Scala version: 2.12, 2.13 or all; default: 2.13")
-	f.StringVar(&s.Profile, "profile", "", "variant of the patch: minimal, full or all; default: full")
+	f.StringVar(&s.Profile, "profile", s.Profile,
+		"variant of the patch: minimal, full or all"+lo.Ternary(s.Profile == "", "; default: minimal", ""))
 }
 
 // ModeHelp is the usage text of --mode.

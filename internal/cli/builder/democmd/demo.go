@@ -1,4 +1,4 @@
-// Package democmd implements the demo command.
+// Package democmd implements the commands that start a local cluster: demo and smoke.
 package democmd
 
 import (
@@ -37,7 +37,7 @@ func New(env *cmdutil.Env) *cobra.Command {
 		Long: `Start four patched brokers locally, and kill two of the three in-sync replicas under traffic. The
 observer joins the ISR, and writes continue.
 
-The demo needs 2 GB of memory, and uses shorter timeouts than Kafka's defaults. It deletes the cluster
+The demo builds the full profile if necessary, needs 2 GB of memory, and uses shorter timeouts than Kafka's defaults. It deletes the cluster
 afterwards.`,
 		Example: "  observer-patch demo\n  observer-patch demo 3.9.2",
 		Args:    cobra.MatchAll(noMisspelledSubcommand, cobra.MaximumNArgs(1)),
@@ -78,7 +78,7 @@ func noMisspelledSubcommand(cmd *cobra.Command, _ []string) error {
 
 func checkLinux() error {
 	if runtime.GOOS != "linux" {
-		return errkind.Refused.Errorf("the demo needs Linux, this is %s", runtime.GOOS)
+		return errkind.Refused.Errorf("a local cluster needs Linux, this is %s", runtime.GOOS)
 	}
 	return nil
 }
@@ -103,17 +103,19 @@ func run(ctx context.Context, env *cmdutil.Env, version, eventsFile string) erro
 	return err
 }
 
-// prepare returns the demo options for a Kafka version. It builds the patched jars if they are missing.
+// prepare returns the demo options for a Kafka version. It builds the patched jars if they are missing. The demo
+// shows automatic promotion and the site failover, so it needs the full profile.
 func prepare(ctx context.Context, env *cmdutil.Env, version string) (demo.Options, error) {
-	p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{version}})
+	selection := cmdutil.TargetFlags{Versions: []string{version}, Variant: versions.Variant{Profile: string(versions.Full)}}
+	p, targets, err := new(cmdutil.SourceFlags).Open(env, &selection)
 	if err != nil {
 		return demo.Options{}, err
 	}
 
 	target := targets[0]
 	if _, err := os.Stat(filepath.Join(dist, target.String())); errors.Is(err, fs.ErrNotExist) {
-		fmt.Fprintf(env.Out, "Building the jars of Kafka %s first. This takes a minute or two.\n", target.Release)
-		if err := buildcmd.Build(ctx, env, version, dist); err != nil {
+		fmt.Fprintf(env.Out, "Building the full profile for Kafka %s first. This takes a minute or two.\n", target.Release)
+		if err := buildcmd.Build(ctx, env, selection, dist); err != nil {
 			return demo.Options{}, err
 		}
 	}

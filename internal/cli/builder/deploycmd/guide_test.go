@@ -28,15 +28,15 @@ func TestGuideToDeploying(t *testing.T) {
 	t.Chdir(dir)
 
 	require.NoError(t, hosttest.MakeHome("kafka"))
-	require.NoError(t, hosttest.MakeBundle(filepath.Join(dir, "dist", "4.1.0-kraft"), "1", "full", true))
+	require.NoError(t, hosttest.MakeBundle(filepath.Join(dir, "dist", "4.1.0-kraft-minimal"), "1", "full", true))
 	require.NoError(t, exec.CommandContext(t.Context(), "tar", "-czf", "kafka_2.13-4.1.0.tgz", "kafka").Run())
 	require.NoError(t, writeFixtureLock("stock"))
 	writeBaseImage("my-kafka.tar", func(err error) { require.NoError(t, err) })
 
 	for _, line := range []string{
-		"image dist/4.1.0-kraft --base my-kafka.tar --out my-kafka-observer.tar",
-		"tarball dist/4.1.0-kraft --base kafka_2.13-4.1.0.tgz --out kafka-observer-4.1.0.tgz",
-		"install dist/4.1.0-kraft --kafka-home kafka",
+		"image dist/4.1.0-kraft-minimal --base my-kafka.tar --out my-kafka-observer.tar",
+		"tarball dist/4.1.0-kraft-minimal --base kafka_2.13-4.1.0.tgz --out kafka-observer-4.1.0.tgz",
+		"install dist/4.1.0-kraft-minimal --kafka-home kafka",
 		"rollback --kafka-home kafka",
 	} {
 		args := append(strings.Fields(line), "--data", "stock")

@@ -30,7 +30,7 @@ func NewTarball(env *cmdutil.Env) *cobra.Command {
 		Short: "Put patched jars into a Kafka tarball",
 		Long: `Replace the jars in Kafka's binary distribution with the patched jars in BUNDLE, and add the NOTICE, SBOM
 and provenance. The result is a reproducible .tgz file that runs on arm64 and amd64.`,
-		Example: "  observer-patch tarball dist/4.1.0-kraft --base kafka_2.13-4.1.0.tgz " +
+		Example: "  observer-patch tarball dist/4.1.0-kraft-minimal --base kafka_2.13-4.1.0.tgz " +
 			"--sha512 kafka_2.13-4.1.0.tgz.sha512 --out kafka-observer.tgz",
 		Args: cli.ExactlyOneArg("a bundle"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -19,6 +19,7 @@ import (
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/sentinel"
 	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/versions"
 )
 
 // NewAnchors returns the anchors command, which helps a maintainer repair the patch after Kafka's sources change. An
@@ -34,6 +35,11 @@ func NewAnchors(env *cmdutil.Env) *cobra.Command {
 	return cmd
 }
 
+// allHunks selects the full profile, which has the anchors of the minimal one too.
+func allHunks() cmdutil.TargetFlags {
+	return cmdutil.TargetFlags{Variant: versions.Variant{Profile: string(versions.Full)}}
+}
+
 type explainOptions struct {
 	sel    cmdutil.TargetFlags
 	src    cmdutil.SourceFlags
@@ -41,7 +47,7 @@ type explainOptions struct {
 }
 
 func newExplainCommand(env *cmdutil.Env) *cobra.Command {
-	var o explainOptions
+	o := explainOptions{sel: allHunks()}
 	cmd := &cobra.Command{
 		Use:   "explain VERSION",
 		Short: "Show the upstream change that broke each anchor",
@@ -130,7 +136,7 @@ func writeExplanation(b *strings.Builder, e sentinel.Explanation) {
 }
 
 func newImportCommand(env *cmdutil.Env) *cobra.Command {
-	var sel cmdutil.TargetFlags
+	sel := allHunks()
 	var src cmdutil.SourceFlags
 	var from string
 	cmd := &cobra.Command{

@@ -57,6 +57,38 @@ func partialTree(t *testing.T, wantCode int, flags ...string) string {
 	return filepath.Join(out, "source")
 }
 
+// Upstream has removed the braces around an anchored statement, or has changed it beyond recognition.
+func TestAHunkInConflictKeepsItsSideOfTheLine(t *testing.T) {
+	tier.CI(t)
+	t.Parallel()
+	const statement = "onlinePartition(topicPartition).foreach(_.maybeShrinkIsr())"
+	for name, test := range map[string]struct{ op, changed, want string }{
+		"after, without braces":  {"after", "if (isUp)\n        " + statement, `\{\s+STATEMENT\s+evict\(\)\s+\}`},
+		"before, without braces": {"before", "if (isUp)\n        " + statement, `\{\s+evict\(\)\s+STATEMENT\s+\}`},
+		"after, twice":           {"after", statement + "\n      log()\n      " + statement, `STATEMENT\s+//.*\s+evict\(\)`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			data := sampleData(t)
+			addFiles(t, data, map[string]string{
+				"anchors/ReplicaManager.yaml": "file: " + managerFile + "\nanchors:\n" +
+					"- hunk: evict\n  " + test.op + ": \"" + statement + "\"\n",
+				"patches/core/ReplicaManager.scala": "// region evict: observers leave\nevict()\n// endregion\n",
+			})
+			upstream := clitest.Unpatched(t, "4.1.0")
+			addFiles(t, upstream, map[string]string{"settings.gradle": ""})
+			clitest.ReplaceInFile(t, filepath.Join(upstream, managerFile), regexp.QuoteMeta(statement), test.changed)
+			altered := []string{"--data", data, "--dir", upstream}
+
+			tree := partialTree(t, exit.Drift, altered...)
+			clitest.ReplaceInFile(t, filepath.Join(tree, managerFile), conflict, "$1")
+			clitest.MustRun(t, append([]string{"anchors", "import", "4.1.0", "--from", tree}, altered...)...)
+
+			want := strings.ReplaceAll(test.want, "STATEMENT", regexp.QuoteMeta(statement))
+			assert.Regexp(t, want, clitest.ReadFile(t, partialTree(t, exit.Done, altered...), managerFile))
+		})
+	}
+}
+
 // Each case changes the upstream sources so that an anchor stops matching (alter). The test then follows a maintainer's
 // steps: 'anchors explain', 'apply --partial', resolving the conflict (resolve), and 'anchors import'.
 func TestRepairAnAnchor(t *testing.T) {
@@ -267,7 +299,7 @@ func TestHooksInOtherModules(t *testing.T) {
 	data := importHooksOfOtherModules(t, true)
 	out := t.TempDir()
 	clitest.MustRun(t, "--data", data, "apply", "4.1.0", "--source", "maven", "--out", out)
-	dir := filepath.Join(out, "4.1.0-kraft")
+	dir := filepath.Join(out, "4.1.0-kraft-minimal")
 	assert.Contains(t, clitest.ReadFile(t, dir, bundle.ProofFile), "kafka/server/CoreTally.class")
 
 	home := stockHome(t)

@@ -23,6 +23,7 @@ import (
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/versions"
 )
 
 // anchorRow is the result of matching one anchor in one target.
@@ -42,7 +43,7 @@ type anchorRow struct {
 
 // NewCheck returns the check command.
 func NewCheck(env *cmdutil.Env) *cobra.Command {
-	var sel cmdutil.TargetFlags
+	sel := cmdutil.TargetFlags{Variant: versions.Variant{Profile: versions.All}}
 	var src cmdutil.SourceFlags
 	var format cli.Format
 	var verbose bool

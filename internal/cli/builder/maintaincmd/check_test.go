@@ -52,8 +52,8 @@ func TestCheckExtraPatch(t *testing.T) {
 
 	result := clitest.Run(t, "check", "3.9.2", "4.1.0", "--with-patch", fix)
 	assert.Equal(t, exit.Drift, result.Code)
-	assert.Contains(t, result.Stderr, "3.9.2-both: fix.diff: the patch does not match the sources")
-	assert.Contains(t, result.Stdout, "✓ 4.1.0-kraft")
+	assert.Contains(t, result.Stderr, "3.9.2-both-minimal: fix.diff: the patch does not match the sources")
+	assert.Contains(t, result.Stdout, "✓ 4.1.0-kraft-minimal")
 	assert.Contains(t, result.Stdout, "The patch applies to 1 of 2 targets.")
 }
 

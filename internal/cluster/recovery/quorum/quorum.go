@@ -378,7 +378,8 @@ func (r *Recovery) askBrokers(ctx context.Context, client *kafka.Client) (broker
 	// operator cannot finish it until the quorum is recovered.
 	client.ReadStates(ctx, s)
 	if len(s.FullPatchBrokers()) == 0 && slices.ContainsFunc(lo.Values(s.States), kafka.BrokerState.LacksFullPatch) {
-		return nil, errkind.Refused.Errorf("this needs the full profile of the patch; without it, restart a majority of "+
+		return nil, errkind.Refused.Errorf("this needs the full profile of the patch, which 'observer-patch apply "+
+			"--profile full' builds; without it, restart a majority of "+
 			"the controllers on their own disks, as %s says", advice.Step{Kind: advice.HelpMinimal})
 	}
 

@@ -177,7 +177,7 @@ func newEvents(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:     "events FILE",
 		Short:   "Print the history of a run as JSON Lines",
-		Example: "  observer-lab events evidence/4.1.0-kraft/S17.events.zst",
+		Example: "  observer-lab events evidence/4.1.0-kraft-full/S17.events.zst",
 		Args:    cli.ExactlyOneArg("the file with a run's events"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			h, err := history.Load(args[0])

@@ -71,7 +71,7 @@ func TestRecordingRequiresACleanCommit(t *testing.T) {
 	// Each command fails with exit.Usage once it is past the check, because Kafka 1.0.0 is not supported.
 	commands := [][]string{
 		{"run", "S1", "--version", "1.0.0"},
-		{"record", "1.0.0-zk"},
+		{"record", "1.0.0-zk-full"},
 		{"experiment", "latency", "--version", "1.0.0"},
 	}
 	for _, tc := range []struct {

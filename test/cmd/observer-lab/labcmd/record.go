@@ -46,7 +46,7 @@ func newRecord(env *cmdutil.Env) *cobra.Command {
 		Long: `Record a part of the evidence that a release requires, or a column of the fault matrix (VERSION-MODE, or
 VERSION-MODE-minimal). Runs that OUT already contains for the present patch and Go code are skipped.`,
 		Example: `  observer-lab record matrix soak --out evidence
-  observer-lab record 3.9.2-zk`,
+  observer-lab record 3.9.2-zk-full`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			summaries, err := o.record(cmd.Context(), env, args)

@@ -1,4 +1,5 @@
-package demo
+// Package traffic writes numbered records to a local cluster, and checks that the brokers have kept them.
+package traffic
 
 import (
 	"bytes"
@@ -19,9 +20,10 @@ import (
 	"observer-patch/internal/localkafka"
 )
 
-// producer writes the values 0, 1, 2 and so on, 100 per second. It is idempotent and retries without a limit, so the
+// Producer writes the values 0, 1, 2 and so on, 100 per second. It is idempotent and retries without a limit, so the
 // record at offset N must have the value N, unless the leader loses records.
-type producer struct {
+type Producer struct {
+	topic        string
 	cluster      *localkafka.Cluster
 	client       *kgo.Client
 	sent         atomic.Int64
@@ -30,7 +32,8 @@ type producer struct {
 	stopSending  func()
 }
 
-func startProducer(ctx context.Context, c *localkafka.Cluster) (*producer, error) {
+// StartProducer starts to write to partition 0 of a topic, which must have no other. Close the producer afterwards.
+func StartProducer(ctx context.Context, c *localkafka.Cluster, topic string) (*Producer, error) {
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(c.Addrs()...),
 		kgo.DefaultProduceTopic(topic),
@@ -46,7 +49,7 @@ func startProducer(ctx context.Context, c *localkafka.Cluster) (*producer, error
 		return nil, fmt.Errorf("producer: %w", err)
 	}
 
-	p := &producer{cluster: c, client: client}
+	p := &Producer{topic: topic, cluster: c, client: client}
 	sending, cancel := context.WithCancel(ctx)
 	var sender sync.WaitGroup
 	p.stopSending = func() {
@@ -65,7 +68,7 @@ func startProducer(ctx context.Context, c *localkafka.Cluster) (*producer, error
 	return p, nil
 }
 
-func (p *producer) count(_ *kgo.Record, err error) {
+func (p *Producer) count(_ *kgo.Record, err error) {
 	if err != nil {
 		p.failure.CompareAndSwap(nil, &err)
 		return
@@ -73,24 +76,30 @@ func (p *producer) count(_ *kgo.Record, err error) {
 	p.acknowledged.Add(1)
 }
 
+// Sent returns the number of records that were handed to the client.
+func (p *Producer) Sent() int64 { return p.sent.Load() }
+
+// Acknowledged returns the number of records that were written with acks=all.
+func (p *Producer) Acknowledged() int64 { return p.acknowledged.Load() }
+
 // err returns the first error with which a write has failed.
-func (p *producer) err() error {
+func (p *Producer) err() error {
 	if err := p.failure.Load(); err != nil {
 		return fmt.Errorf("a write failed: %w", *err)
 	}
 	return nil
 }
 
-// awaitNewRecords waits for the acknowledgment of count records that have not been sent yet.
-func (p *producer) awaitNewRecords(ctx context.Context, count int64) error {
+// AwaitNewRecords waits for the acknowledgment of count records that have not been sent yet.
+func (p *Producer) AwaitNewRecords(ctx context.Context, count int64) error {
 	total := p.sent.Load() + count
-	return p.cluster.Await(ctx, waitTimeout, "writes are acknowledged", func(context.Context) error {
-		return p.checkAcknowledged(total)
+	return p.cluster.Await(ctx, p.cluster.Patience(), "writes are acknowledged", func(context.Context) error {
+		return p.CheckAcknowledged(total)
 	})
 }
 
-// checkAcknowledged returns nil if at least total records have been acknowledged since the start.
-func (p *producer) checkAcknowledged(total int64) error {
+// CheckAcknowledged returns nil if at least total records have been acknowledged since the start.
+func (p *Producer) CheckAcknowledged(total int64) error {
 	if acknowledged := p.acknowledged.Load(); acknowledged < total {
 		return errors.Join(fmt.Errorf("%d of %d records are acknowledged", acknowledged, total), p.err())
 	}
@@ -98,38 +107,52 @@ func (p *producer) checkAcknowledged(total int64) error {
 }
 
 // flush stops sending, and waits until every record that was sent is acknowledged.
-func (p *producer) flush(ctx context.Context) error {
+func (p *Producer) flush(ctx context.Context) error {
 	p.stopSending()
-	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	ctx, cancel := context.WithTimeout(ctx, p.cluster.Patience())
 	defer cancel()
 	return errors.Join(p.client.Flush(ctx), p.err())
 }
 
-func (p *producer) close() {
+// Close stops sending.
+func (p *Producer) Close() {
 	p.stopSending()
 	p.client.Close()
 }
 
-// startConsumer consumes the topic in the group "billing" until ctx is done. It commits often, so that after a failover
-// the group's committed offset shows that it consumed lost records.
-func startConsumer(ctx context.Context, c *localkafka.Cluster) error {
-	client, err := kgo.NewClient(
-		kgo.SeedBrokers(c.Addrs()...),
-		kgo.ConsumeTopics(topic),
-		kgo.ConsumerGroup("billing"),
-		kgo.AutoCommitInterval(200*time.Millisecond),
-	)
-	if err != nil {
-		return fmt.Errorf("consumer: %w", err)
-	}
-
-	go func() {
-		defer client.Close()
-		for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
-			client.PollFetches(ctx) // errors are expected during an outage, and the client retries
+// AwaitCopied waits until a broker's disk has all records that are acknowledged now.
+func (p *Producer) AwaitCopied(ctx context.Context, broker int32) error {
+	count := p.Acknowledged()
+	return p.awaitLog(ctx, broker, func(dir string) error {
+		values, err := readValues(dir)
+		if err != nil {
+			return err
 		}
-	}()
+		return checkValues(values[:min(count, int64(len(values)))], count)
+	})
+}
+
+// Verify stops sending, and waits until the disk of each given broker has exactly the acknowledged records.
+func (p *Producer) Verify(ctx context.Context, brokers ...int32) error {
+	if err := p.flush(ctx); err != nil {
+		return err
+	}
+	for _, broker := range brokers {
+		if err := p.awaitLog(ctx, broker, func(dir string) error { return checkLog(dir, p.Acknowledged()) }); err != nil {
+			return err
+		}
+	}
 	return nil
+}
+
+// awaitLog waits until check accepts a broker's directory of the partition. An observer's may be incomplete at first.
+func (p *Producer) awaitLog(ctx context.Context, broker int32, check func(dir string) error) error {
+	dir, err := p.cluster.Node(broker).PartitionDir(p.topic, 0)
+	if err != nil {
+		return err
+	}
+	what := fmt.Sprintf("broker %d has every acknowledged record", broker)
+	return p.cluster.Await(ctx, p.cluster.Patience(), what, func(context.Context) error { return check(dir) })
 }
 
 // checkLog returns nil if the segments in a partition's directory hold exactly the values 0 to count-1, in order.
@@ -138,6 +161,10 @@ func checkLog(dir string, count int64) error {
 	if err != nil {
 		return err
 	}
+	return checkValues(values, count)
+}
+
+func checkValues(values []string, count int64) error {
 	for i, value := range values {
 		if value != strconv.Itoa(i) {
 			return fmt.Errorf("record %d has the value %q", i, value)

@@ -1,0 +1,54 @@
+package host
+
+import (
+	"golang.org/x/sys/unix"
+
+	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/versions"
+)
+
+// The default profile is the minimal one, so it is easy to replace the full profile by accident. A rollback lies
+// between two installations, and must leave exactly the stock files. It therefore records the profile that it removes in
+// an extended attribute of the libs directory. On a file system without those, the change goes unnoticed here.
+const formerProfileAttribute = "user.observer-patch.former-profile"
+
+const (
+	smallerProfile = "the minimal profile replaces the full one; it ignores the observer.* settings of the cluster, " +
+		"and has no truncation guard, lease or site failover"
+	keepFullProfile = "to keep those, install jars from 'observer-patch apply --profile full'"
+)
+
+// installedProfile returns the profile of the jars that were last scanned, or "".
+func (h *Home) installedProfile() versions.Profile {
+	for _, f := range h.files {
+		if f.patch != nil {
+			return versions.Profile(f.patch.Profile)
+		}
+	}
+	return ""
+}
+
+func (h *Home) rememberProfile() {
+	if profile := h.installedProfile(); profile != "" {
+		_ = unix.Setxattr(h.Libs, formerProfileAttribute, []byte(profile), 0) // a warning is not worth a failed rollback
+	}
+}
+
+// formerProfile returns the profile that the last rollback has removed, or "".
+func (h *Home) formerProfile() versions.Profile {
+	value := make([]byte, 32)
+	n, _ := unix.Getxattr(h.Libs, formerProfileAttribute, value)
+	return versions.Profile(value[:max(n, 0)])
+}
+
+func (op *operation) warnOfSmallerProfile(b *bundle.Bundle, old versions.Profile) {
+	if old == versions.Full && b.Statement.Predicate.BuildDefinition.External.Profile == string(versions.Minimal) {
+		op.Log.Warn(smallerProfile + "; " + keepFullProfile)
+	}
+}
+
+func (r *Report) checkProfile(h *Home) {
+	if h.formerProfile() == versions.Full && h.installedProfile() == versions.Minimal {
+		r.addFinding(Warning, "profile-reduced", keepFullProfile, smallerProfile)
+	}
+}
