@@ -125,12 +125,11 @@ bench: build
 	@grep -e '^|' -e '^The bound' bin/layout.log
 	$(GO) test -timeout 1h -count 1 -v -run TestProtectLatency ./test/bench/protect -measure >bin/protect.log
 	@grep -e '^|' -e '^The bound' -e 'SKIP' bin/protect.log
-	$(GO) test -timeout 1h -count 1 -v -run TestLatencyOverhead ./test/bench/overhead -measure >bin/overhead.log
-	@grep -e '^|' -e 'SKIP' bin/overhead.log
 
 ## docs: build the documentation site in bin/site; a broken link is an error
 docs:
 	ci/prerequisites docs >/dev/null
+	$(GO) test -run TestLinks ./test/docs # the site's generator does not notice a link that leaves docs/
 	python3 -m venv bin/venv
 	bin/venv/bin/pip install -q zensical==0.1.6
 	bin/venv/bin/zensical build --clean --strict

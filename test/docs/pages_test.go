@@ -223,6 +223,9 @@ func TestLinks(t *testing.T) {
 			if file != "" {
 				path = filepath.Join(filepath.Dir(p.path), file)
 			}
+			if strings.HasPrefix(p.path, "docs/") {
+				assert.True(t, strings.HasPrefix(path, "docs/"), "%s links to %s, which is not on the site", p.path, target)
+			}
 			info, err := os.Stat(path)
 			if !assert.NoError(t, err, "%s links to %s", p.path, target) || anchor == "" || info.IsDir() {
 				continue
