@@ -105,7 +105,7 @@ type history struct {
 	id string
 	// lostNothing is set if the producer's coordinator is known, and has lost no records.
 	lostNothing bool
-	// createdIn is the coordinator epoch in which the producer ID was handed out.
+	// createdIn is the leader epoch of the coordinator's log in which the producer ID was handed out.
 	createdIn kafka.Value[int32]
 	// attempts is keyed by start time.
 	attempts map[int64]*attempt
@@ -147,9 +147,13 @@ func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) er
 	next := int64(0)
 	compacted := false
 	byID := map[string]*history{}
+	var epochAtLoss kafka.Value[int32]
 	return func(b recordbatch.Batch) error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
+		if b.BaseOffset < truncatedAt {
+			epochAtLoss = kafka.Known(b.Header.PartitionLeaderEpoch)
+		}
 		return eachState(b, func(r recordbatch.Record, id string, state *kmsg.TxnMetadataValue) {
 			compacted = compacted || r.Offset != next
 			next = r.Offset + 1
@@ -167,12 +171,13 @@ func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) er
 				h.lostNothing = !lost && truncatedAt == math.MaxInt64
 				byID[id] = h
 				h.add(*state, origin{
-					offset:           r.Offset,
-					time:             r.Timestamp,
-					coordinatorEpoch: b.Header.PartitionLeaderEpoch,
-					lost:             lost,
-					compacted:        compacted,
-					afterLoss:        r.Offset >= truncatedAt,
+					offset:      r.Offset,
+					time:        r.Timestamp,
+					leaderEpoch: b.Header.PartitionLeaderEpoch,
+					epochAtLoss: lo.Ternary(r.Offset >= truncatedAt, epochAtLoss, kafka.Value[int32]{}),
+					lost:        lost,
+					compacted:   compacted,
+					afterLoss:   r.Offset >= truncatedAt,
 				})
 			}
 		})
@@ -215,8 +220,12 @@ func partitionsIn(state kmsg.TxnMetadataValue) (ids []kafka.PartitionID) {
 // origin describes the record that a state was read from.
 type origin struct {
 	offset, time               int64
-	coordinatorEpoch           int32
 	lost, compacted, afterLoss bool
+	// leaderEpoch is the epoch of the coordinator's log. It is only an upper bound of the epoch in the coordinator's
+	// markers: with ZooKeeper, a coordinator keeps the epoch of its election for as long as it stays the leader.
+	leaderEpoch int32
+	// epochAtLoss is the leader epoch of the last record before the loss, if this record was written after it.
+	epochAtLoss kafka.Value[int32]
 }
 
 func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
@@ -233,7 +242,7 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 
 	epoch := state.ProducerEpoch
 	if state.State == kmsg.TransactionStateEmpty && epoch == 0 {
-		h.createdIn = kafka.Known(record.coordinatorEpoch)
+		h.createdIn = kafka.Known(record.leaderEpoch)
 	}
 	if state.State == kmsg.TransactionStateEmpty || state.State == kmsg.TransactionStateDead {
 		h.completeFrom = min(h.completeFrom, int(epoch))
@@ -333,11 +342,11 @@ func (h *history) isSame(a *attempt, t Transaction) bool {
 		return false // epochs prove nothing here: an old site with its own quorum may have used the same epochs
 	}
 	if t.FirstOfEpoch && t.ProducerEpoch == 0 { // epoch 0 comes with a new producer ID, and is never reused
-		return h.createdIn == kafka.Known(a.first.coordinatorEpoch)
+		return h.createdIn == kafka.Known(a.first.leaderEpoch)
 	}
 
 	previous, found := lo.First(t.previous.markers)
-	return found && t.LeaderEpoch == previous.LeaderEpoch && a.first.coordinatorEpoch == previous.CoordinatorEpoch
+	return found && t.LeaderEpoch == previous.LeaderEpoch && a.first.leaderEpoch == previous.CoordinatorEpoch
 }
 
 // willEnd reports whether the coordinator is going to write a marker that ends t. The marker may be meant for a later
@@ -430,7 +439,7 @@ func successors(previous trail, attempts []*attempt, isComplete bool) (next []*a
 // be set back, and each coordinator has its own clock.
 func inLogOrder(a, b *attempt) int {
 	return cmp.Or(
-		cmp.Compare(a.first.coordinatorEpoch, b.first.coordinatorEpoch),
+		cmp.Compare(a.first.leaderEpoch, b.first.leaderEpoch),
 		cmp.Compare(a.first.offset, b.first.offset),
 	)
 }

@@ -3,6 +3,7 @@ package txn
 import (
 	"cmp"
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -29,6 +30,8 @@ type record struct {
 	epoch     int16
 	version   int16
 	topic     string
+	// leaderEpoch is the leader epoch of the coordinator's log.
+	leaderEpoch int32
 	// nextID is added to the producer ID. The value 1 simulates that the coordinator has assigned a new one.
 	nextID int64
 }
@@ -65,7 +68,7 @@ func add(t *testing.T, read func(recordbatch.Batch) error, offset int64, logs ..
 			}
 			key := kmsg.TxnMetadataKey{TransactionalID: "payments"}
 			encoded := []recordbatch.Record{{Timestamp: r.at, Key: key.AppendTo(nil), Value: value.AppendTo(nil)}}
-			b, err := recordbatch.Encode(kmsg.RecordBatch{FirstOffset: offset}, encoded)
+			b, err := recordbatch.Encode(kmsg.RecordBatch{FirstOffset: offset, PartitionLeaderEpoch: r.leaderEpoch}, encoded)
 			require.NoError(t, err)
 			require.NoError(t, read(b))
 			offset++
@@ -90,6 +93,11 @@ func TestOutcome(t *testing.T) {
 	initialized := []record{{state: kmsg.TransactionStateEmpty, start: -1}}
 	slow := ended(100, Committed)
 	slow[2].at = 5000
+	bumpedLog := slices.Concat(ended(100, Aborted), ended(200, Committed), ended(300, Committed), ended(400, Aborted),
+		ended(3000, Aborted))
+	for i := range bumpedLog {
+		bumpedLog[i].leaderEpoch = 2
+	}
 	tests := []struct {
 		name string
 		log  [][]record
@@ -109,6 +117,12 @@ func TestOutcome(t *testing.T) {
 		{name: "the leader's clock is 900 ms ahead", log: mixed, open: after(3960, Committed), want: Aborted},
 		{name: "the leader's clock is 900 ms behind", log: mixed, open: after(2160, Committed), want: Aborted},
 		{name: "the coordinator has lost the transaction", log: mixed, open: after(9060, Committed), want: Unknown},
+		{
+			name: "the log has a new leader epoch, but the coordinator has kept its own",
+			log:  [][]record{bumpedLog},
+			open: Transaction{previous: trail{markers: []Marker{{Time: 260, Committed: true, endsRecords: true}, {Time: 160}}}},
+			want: Committed,
+		},
 		{name: "the previous marker has expired", log: mixed, want: Unknown},
 		{
 			name: "a transaction on other partitions lies between",

@@ -215,7 +215,8 @@ func (a *attempt) earliestMarker() int64 { return cmp.Or(a.decided, a.start) }
 
 // endsAfter reports whether the attempt has certainly written its markers after the given one.
 func (a *attempt) endsAfter(marker Marker) bool {
-	return a.earliestMarker() > marker.Time+maxSkewMs || a.first.coordinatorEpoch > marker.CoordinatorEpoch
+	isFromLostCoordinator := a.first.epochAtLoss.Known && marker.CoordinatorEpoch <= a.first.epochAtLoss.Value
+	return isFromLostCoordinator || a.earliestMarker() > marker.Time+maxSkewMs
 }
 
 // mayFollow reports whether the attempt can have begun after a marker.
@@ -229,7 +230,7 @@ func (a *attempt) mayHaveWritten(marker Marker) bool {
 
 // hasCommitted reports whether a partition's newest markers include a commit by the producer's last known attempt.
 func (h *history) hasCommitted(a *attempt, id kafka.PartitionID, t trail) bool {
-	isCommit := func(m Marker) bool { return m.Committed && m.CoordinatorEpoch == a.first.coordinatorEpoch }
+	isCommit := func(m Marker) bool { return m.Committed && m.CoordinatorEpoch <= a.first.leaderEpoch }
 	if a.ownsEpoch {
 		return slices.ContainsFunc(t.markers, func(m Marker) bool { return m.ProducerEpoch == a.epoch+1 && isCommit(m) })
 	}
