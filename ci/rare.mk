@@ -72,7 +72,7 @@ upstream-tests:
 
 # Measurements that a release does not require.
 
-## scenarios: fault scenarios S1 to S8 on the working tree; writes bin/scenarios (VERSION=3.9.2 ARGS="--mode zk --profile minimal")
+## scenarios: fault scenarios S1 to S8 on the working tree; writes bin/scenarios (VERSION=3.9.2 ARGS="--mode zk --profile full")
 scenarios: build build-lab
 	rm -rf bin/scenarios-dist
 	$(TOOL) apply --no-gradle --version $(VERSION) --out bin/scenarios-dist $(ARGS)
@@ -86,15 +86,15 @@ lab: build-lab
 
 ## soak: two hours of random faults, five minutes per seed (make soak EVIDENCE=bin/evidence MINUTES=60 SEED=7)
 soak: build build-lab
-	$(TOOL) apply --no-gradle --version $(VERSION) --out dist
-	$(ON_TMPFS) $(LAB) run S16 --resume --version $(VERSION) --out "$(EVIDENCE)" \
+	$(TOOL) apply --no-gradle --version $(VERSION) --profile all --out dist
+	$(ON_TMPFS) $(LAB) run S16 --resume --version $(VERSION) --profile full --out "$(EVIDENCE)" \
 	  --seed $(or $(SEED),1) --seeds $$(( ($(or $(MINUTES),120) + 4) / 5 )) --seconds 300
 
 ## experiment: NAME=comparison, clients, latency, fetches, failover, topologies, mirrormaker, exactly-once or replication; writes evidence/
 experiment: experiment-$(or $(NAME),name-is-missing)
 
 experiment-%: build build-lab
-	$(TOOL) apply --no-gradle --version $(VERSION) --out dist
+	$(TOOL) apply --no-gradle --version $(VERSION) --profile all --out dist
 	$(WITH_GO) $(ON_TMPFS) $(LAB) experiment $* --version $(VERSION) --out evidence/experiments
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 

@@ -26,7 +26,7 @@ type Cluster struct {
 
 	byID    map[int32]*Node
 	ports   *ports
-	link    *link
+	network Network // Spec.Network while it is open
 	spawner *spawner
 	log     *slog.Logger
 
@@ -106,10 +106,11 @@ func (c *Cluster) prepareNodes() (err error) {
 	if c.ports, err = newPorts(); err != nil {
 		return err
 	}
-	if len(c.Spec.Linked) > 0 {
-		if c.link, err = newLink(); err != nil {
+	if c.Spec.Network != nil {
+		if err := c.Spec.Network.Open(); err != nil {
 			return err
 		}
+		c.network = c.Spec.Network
 	}
 	for _, node := range c.Spec.nodes() {
 		if err := c.prepareNode(node); err != nil {
@@ -142,12 +143,13 @@ func (c *Cluster) prepareNode(node *Node) (err error) {
 		return err
 	}
 	if node.role == roleCombined {
-		if node.quorumPort, err = c.ports.reserve(); err != nil {
+		if node.QuorumPort, err = c.ports.reserve(); err != nil {
 			return err
 		}
 	}
-	if c.link != nil {
-		c.link.attach(node, slices.Contains(c.Spec.Linked, node.ID))
+	if c.network != nil {
+		node.network = c.network
+		node.host, node.prefix = c.network.Attach(node)
 	}
 	if c.Spec.JMX && node.IsBroker() {
 		node.JMXPort, err = c.ports.reserve()
@@ -204,9 +206,9 @@ func (c *Cluster) Close() error {
 		c.spawner.close()
 		c.spawner = nil
 	}
-	if c.link != nil {
-		errs = append(errs, c.link.remove())
-		c.link = nil
+	if c.network != nil {
+		errs = append(errs, c.network.Close())
+		c.network = nil
 	}
 	if c.ports != nil {
 		c.ports.release()

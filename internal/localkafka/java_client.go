@@ -18,7 +18,7 @@ func (c *Cluster) StartClient(logPath string, classpath []string, args ...string
 }
 
 // StartClientBeside is like [Cluster.StartClient], but runs the JVM on the same side of the simulated network link (see
-// Spec.Linked) as the given node.
+// Spec.Network) as the given node.
 func (c *Cluster) StartClientBeside(
 	node int32, logPath string, classpath []string, args ...string,
 ) (kill func(), err error) {

@@ -23,21 +23,22 @@ type Node struct {
 	Dir string
 	// Port is a broker's client port or a controller's quorum port.
 	Port int
+	// QuorumPort is the controller port of a node that is both broker and controller, or 0.
+	QuorumPort int
 	// JMXPort is the port of the JMX connector on 127.0.0.1, or 0 without Spec.JMX.
 	JMXPort int
 
-	quorumPort int // the controller port of a node that is both broker and controller
-	host       string
-	prefix     []string // command prefix, e.g. ip netns exec
-	link       *link    // nil unless the node is in Spec.Linked
-	classpath  []string
-	java       string
-	command    func(n *Node, jvmFlags []string, class string, args ...string) []string
-	flags      []string
-	env        []string
-	logDirs    int
-	phase      MigrationPhase
-	spawner    *spawner
+	host      string
+	prefix    []string // command prefix, e.g. ip netns exec
+	network   Network  // nil on the loopback interface
+	classpath []string
+	java      string
+	command   func(n *Node, jvmFlags []string, class string, args ...string) []string
+	flags     []string
+	env       []string
+	logDirs   int
+	phase     MigrationPhase
+	spawner   *spawner
 	// controllers lists the IDs of the controllers in the node's configuration. Nil means all controllers.
 	controllers []int32
 
@@ -295,3 +296,8 @@ func (n *Node) Stop(ctx context.Context) error {
 		return fmt.Errorf("node %d did not shut down: %w", n.ID, ctx.Err())
 	}
 }
+
+// Beside returns a command line that runs in the same part of [Spec.Network] as a node.
+func (n *Node) Beside(command ...string) []string { return slices.Concat(n.prefix, command) }
+
+func (n *Node) isCutOff() bool { return n.network != nil && n.network.IsCutOff(n.ID) }

@@ -21,7 +21,7 @@ func (n *Node) IsController() bool { return n.role == roleController || n.role =
 // QuorumAddr returns the host:port of a controller's listener.
 func (n *Node) QuorumAddr() string {
 	if n.role == roleCombined {
-		return fmt.Sprintf("%s:%d", n.host, n.quorumPort)
+		return fmt.Sprintf("%s:%d", n.host, n.QuorumPort)
 	}
 	return n.Addr()
 }

@@ -53,9 +53,8 @@ type Spec struct {
 	NodeJars  map[int32]string
 	// First, if nonzero, is the broker that registers first. In ZooKeeper mode it becomes the controller.
 	First int32
-	// Linked lists the nodes that run behind a simulated network link, which can be delayed or cut. This is usually one
-	// broker or one site. See [CanLink] and [Cluster.SetCut].
-	Linked []int32
+	// Network, if set, replaces the loopback interface. The cluster opens and closes it.
+	Network Network
 	// Users maps user names to passwords. If set, it must include Admin, and enables SASL/PLAIN and ACLs.
 	Users map[string]string
 	// Racks overrides broker.rack by broker ID. The default is [Rack].
@@ -68,6 +67,16 @@ type Spec struct {
 	Command func(n *Node, jvmFlags []string, class string, args ...string) []string
 	// Patience limits each wait for the cluster. The default of four minutes allows for a busy machine.
 	Patience time.Duration
+}
+
+// Network connects the nodes of a cluster. Tests implement it to simulate distance and outages.
+type Network interface {
+	Open() error
+	// Attach returns the address of a node whose ports are reserved, and the prefix of the commands that run beside it.
+	Attach(n *Node) (host string, prefix []string)
+	// IsCutOff reports whether this process cannot connect to a broker.
+	IsCutOff(broker int32) bool
+	Close() error
 }
 
 // The main classes of Kafka's scripts.

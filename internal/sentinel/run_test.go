@@ -86,7 +86,7 @@ func TestRunDiscardsInterruptedResults(t *testing.T) {
 			cancel()
 		})
 	assert.ErrorIs(t, err, context.Canceled)
-	assert.Equal(t, []string{"4.0.0-kraft-full"}, done)
+	assert.Equal(t, []string{"4.0.0-kraft-minimal"}, done)
 }
 
 func TestRunContinuesAfterSourceError(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 	"github.com/gofrs/flock"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/link"
 )
 
 // StockJars is the name that selects the unpatched jars in Spec.NodeJars and [localkafka.Cluster.SetClasspath].
@@ -36,8 +37,8 @@ type Launcher struct {
 func (l Launcher) Launch(
 	ctx context.Context, spec localkafka.Spec, dir string, log *slog.Logger,
 ) (*localkafka.Cluster, error) {
-	if len(spec.Linked) > 0 {
-		if err := localkafka.CanLink(); err != nil {
+	if spec.Network != nil {
+		if err := link.Available(); err != nil {
 			return nil, fmt.Errorf("network faults: %w", err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/test/framework/link"
 )
 
 // Broker returns a connection to one broker that neither routes nor retries requests. It connects from the broker's
@@ -20,7 +21,7 @@ import (
 func (f Fixture) Broker(id int32) kmsg.Requestor {
 	client := f.Client(
 		kgo.SeedBrokers(f.Cluster.Node(id).Addr()),
-		kgo.Dialer(f.Cluster.DialLocally),
+		kgo.Dialer(link.Of(f.Cluster).DialLocally),
 		kgo.RequestTimeoutOverhead(time.Minute),
 	)
 	return client.SeedBrokers()[0]

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/test/framework/link"
 )
 
 const (
@@ -29,7 +31,7 @@ func (f Fixture) FillTransactionLog(n int32, size int) (ends []int64) {
 	f.Helper()
 	client := f.Client(
 		kgo.ClientID("__admin_client"), // only this client may write to an internal topic
-		kgo.Dialer(f.Cluster.DialLocally),
+		kgo.Dialer(link.Of(f.Cluster).DialLocally),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.DisableIdempotentWrite(),
 	)

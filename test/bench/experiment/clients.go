@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/report"
 )
 
@@ -110,7 +111,7 @@ func (cluster clientCluster) measure(s *session) {
 	c := cluster.start(s)
 	defer c.killClients()
 	applications := c.startClientVariants()
-	check(c.source.SetLatency(lossRoundTrip / 2))
+	check(link.Of(c.source).SetLatency(lossRoundTrip / 2))
 	c.keepLoad(commitInterval)
 
 	cutAt := c.cutEastOff()

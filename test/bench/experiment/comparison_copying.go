@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/samber/lo"
+
+	"observer-patch/test/framework/link"
 )
 
 const (
@@ -54,7 +56,7 @@ func (c *twoCopies) measureCopying() {
 	kinds := append([]string{unreplicated}, replicators...)
 	for range comparisonTrials {
 		for _, rtt := range roundTrips {
-			check(c.source.SetLatency(rtt / 2))
+			check(link.Of(c.source).SetLatency(rtt / 2))
 			for _, i := range rand.Perm(len(kinds)) {
 				writeTo(kinds[i], time.Second+10*rtt) // TCP's slow start takes some round trips
 				c.measureWindow(rtt.String(), kinds[i])

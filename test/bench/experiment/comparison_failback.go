@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/link"
 )
 
 // MirrorMaker's two ways to fail back.
@@ -51,10 +51,10 @@ func (c *twoCopies) onlyInWest(replicator string) []int64 {
 }
 
 func (c *twoCopies) measureFailback(way string, newRecords int, failBack func() failback) {
-	bytesBefore := must(c.source.LinkBytes())
+	bytesBefore := must(link.Of(c.source).Bytes())
 	took := failBack()
 
-	c.record(float64(must(c.source.LinkBytes())-bytesBefore)/1e6, way, "failback MB")
+	c.record(float64(must(link.Of(c.source).Bytes())-bytesBefore)/1e6, way, "failback MB")
 	c.record(float64(newRecords)*recordBytes/1e6, way, "new MB")
 	c.record(took.total.Seconds(), way, "failback")
 	c.record(took.writesPause.Seconds(), way, "pause of writes")
@@ -81,7 +81,7 @@ func (c *twoCopies) switchBack() failback {
 	defer a.stop()
 	c.awaitAllPartitions(a, received, time.Now())
 
-	check(c.source.SetCut(localkafka.CutNothing))
+	check(link.Of(c.source).SetCut(link.CutNothing))
 	for _, id := range c.crashing() {
 		check(c.source.Restart(c.ctx, id))
 	}

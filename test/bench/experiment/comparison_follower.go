@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/report"
 )
 
@@ -49,7 +50,7 @@ func (c *twoCopies) measureAgainstFollower(producer *application) {
 
 	roles := []string{viaObserver, viaFollower}
 	for _, rtt := range roundTrips {
-		check(c.source.SetLatency(rtt / 2))
+		check(link.Of(c.source).SetLatency(rtt / 2))
 		for range followerRounds {
 			for _, i := range rand.Perm(len(roles)) {
 				writeTo(roles[i], time.Second+10*rtt)

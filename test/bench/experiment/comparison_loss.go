@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/link"
 )
 
 const (
@@ -136,7 +137,7 @@ func (c *twoCopies) startApplications() map[string]*application {
 		c.awaitAllPartitions(a, received, time.Now())
 	}
 
-	check(c.source.SetLatency(lossRoundTrip / 2))
+	check(link.Of(c.source).SetLatency(lossRoundTrip / 2))
 	admin := must(c.target.Admin())
 	c.await(c.target, "MirrorMaker has synchronized the group", func() bool {
 		offsets, err := admin.FetchOffsets(c.ctx, topicOf[viaMirror])
@@ -148,7 +149,7 @@ func (c *twoCopies) startApplications() map[string]*application {
 
 // writeHistory writes the initial records, and commits their end offsets for the group that is named after the topic.
 func (c *twoCopies) writeHistory(topic string) {
-	client := newClient(c.source, kgo.Dialer(c.source.DialLocally), kgo.ProducerBatchMaxBytes(batchBytes))
+	client := newClient(c.source, kgo.Dialer(link.Of(c.source).DialLocally), kgo.ProducerBatchMaxBytes(batchBytes))
 	defer client.Close()
 	c.writeEvenly(client, topic, lo.RangeFrom[int64](-historyRecords, historyRecords))
 

@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 )
 
@@ -28,6 +29,8 @@ type Experiment struct {
 	// Name is the argument of the command, and the name of the directory.
 	Name  string
 	Title string
+	// isMinimal is set if the experiment runs with the minimal profile instead of the full one.
+	isMinimal bool
 	// method describes the setup in Markdown. A run copies it to its [Conditions].
 	method string
 	// settings holds the configurations under test, which the documentation recommends. A run stores them in Data.Texts.
@@ -35,6 +38,14 @@ type Experiment struct {
 	settings map[string]string
 	run      func(*session)
 	evaluate func(Data) Report
+}
+
+// Profile returns the profile of the patch that the experiment runs with.
+func (e Experiment) Profile() versions.Profile {
+	if e.isMinimal {
+		return versions.Minimal
+	}
+	return versions.Full
 }
 
 // All lists the experiments.
@@ -70,6 +81,8 @@ type Conditions struct {
 	evidence.Origin
 	Machine string `json:"machine"`
 	Java    string `json:"java"`
+	// Profile is empty in runs that are older than this field, which all had the full profile.
+	Profile versions.Profile `json:"profile,omitempty"`
 	// Jars maps the names of the patched jars to their SHA-256.
 	Jars map[string]string `json:"jars"`
 }

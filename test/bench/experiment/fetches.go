@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/paired"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/report"
 )
 
@@ -135,8 +136,9 @@ func startFetchLab(s *session) *fetchLab {
 	maps.Copy(spec.Properties, distantProperties(defaultProfile))
 	delete(spec.Properties, "num.replica.fetchers") // all topics must share broker 2's fetcher to be comparable
 
+	var distant []int32
 	for _, f := range fetchSettings {
-		spec.Linked = append(spec.Linked, f.broker)
+		distant = append(distant, f.broker)
 		spec.Racks[f.broker] = "west"
 		if f.wait > 0 {
 			spec.NodeProperties[f.broker] = map[string]string{
@@ -146,6 +148,7 @@ func startFetchLab(s *session) *fetchLab {
 		}
 	}
 
+	spec.Network = link.To(distant...)
 	c := s.start(spec, "observer.racks=west")
 	check(c.CreateTopic(s.ctx, noObserver, [][]int32{east}))
 	for _, f := range fetchSettings {
@@ -153,8 +156,8 @@ func startFetchLab(s *session) *fetchLab {
 		s.awaitISR(c, f.name(), east...)
 	}
 
-	check(framework.IsolateCPU(c, spec.Linked...))
-	check(c.SetLatency(nearbyRoundTrip / 2))
+	check(framework.IsolateCPU(c, distant...))
+	check(link.Of(c).SetLatency(nearbyRoundTrip / 2))
 	return &fetchLab{session: s, cluster: c, client: newClient(c, kgo.MetadataMaxAge(time.Hour))}
 }
 

@@ -17,11 +17,13 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/paired"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/report"
 )
 
 const (
-	farBroker      = 4
+	farObserver    = 4
+	farMember      = 5
 	latencyRounds  = 100
 	blockWrites    = 100
 	latencyMargin  = 1.03
@@ -37,16 +39,17 @@ const (
 )
 
 var latency = Experiment{
-	Name:     "latency",
-	Title:    "Latency of acks=all",
-	run:      runLatency,
-	evaluate: evaluateLatency,
-	method: fmt.Sprintf(`Brokers 1 to 3 have no delay between them. Broker 4 is behind a link with the given round-trip
-time. Each layout is a topic of one partition, led by broker 1. One idempotent producer writes 1 kB records, one at a
+	Name:      "latency",
+	Title:     "Latency of acks=all",
+	isMinimal: true,
+	run:       runLatency,
+	evaluate:  evaluateLatency,
+	method: fmt.Sprintf(`Brokers 1 to 3 have no delay between them. Brokers 4 and 5 are behind a link with the given
+round-trip time, and broker 4 is an observer. Each layout is a topic of one partition, led by broker 1. One idempotent producer writes 1 kB records, one at a
 time. Each of %d rounds visits every round-trip time and, in random order, every layout, for %d writes (one with the
 far broker in the ISR) after two round trips of unmeasured ones.
 The rounds with a killed observer come last. Ratios are geometric means of the rounds' mean
-latencies, with 95 %% confidence intervals. Broker 4 is pinned to one CPU and the other nodes to the rest, to
+latencies, with 95 %% confidence intervals. The far brokers are pinned to one CPU and the other nodes to the rest, to
 approximate a separate host. The producer and the simulated link may use any CPU.`, latencyRounds, blockWrites),
 }
 
@@ -59,7 +62,7 @@ type layout struct {
 	baseline string
 }
 
-func (l layout) waitsForFarBroker() bool { return slices.Contains(l.isr, farBroker) }
+func (l layout) waitsForFarBroker() bool { return slices.Contains(l.isr, farMember) }
 
 var (
 	layouts = []layout{
@@ -73,15 +76,15 @@ var (
 			isr:      []int32{1, 2, 3},
 			baseline: threeNear,
 		},
-		{name: stretched, topic: "stretched", replicas: []int32{1, 2, 4}, isr: []int32{1, 2, 4}},
+		{name: stretched, topic: "stretched", replicas: []int32{1, 2, 5}, isr: []int32{1, 2, 5}},
 	}
 	roundTrips = []time.Duration{5 * time.Millisecond, 50 * time.Millisecond, 150 * time.Millisecond}
 )
 
 // runLatency records milliseconds by link and layout.
 func runLatency(s *session) {
-	c := s.start(localkafka.Spec{Brokers: 4, Controllers: 1, Linked: []int32{farBroker}},
-		"observer.broker.ids=4", "observer.topic.stretched.broker.ids=")
+	c := s.start(localkafka.Spec{Brokers: 5, Controllers: 1, Network: link.To(farObserver, farMember)})
+	s.listObservers(c, farObserver)
 	for _, l := range layouts {
 		check(c.CreateTopic(s.ctx, l.topic, [][]int32{l.replicas}))
 		s.awaitISR(c, l.topic, l.isr...)
@@ -112,20 +115,20 @@ func runLatency(s *session) {
 	for i := range 10000 { // warms up the JVMs
 		write(layouts[i%len(layouts)])
 	}
-	check(framework.IsolateCPU(c, farBroker))
+	check(framework.IsolateCPU(c, farObserver, farMember))
 	for range latencyRounds {
 		for _, rtt := range roundTrips {
-			check(c.SetLatency(rtt / 2))
+			check(link.Of(c).SetLatency(rtt / 2))
 			round(rtt.String(), rtt, layouts)
 		}
 	}
 	for _, l := range layouts {
 		s.awaitISR(c, l.topic, l.isr...)
 		s.await(c, "the observer has replicated "+l.topic, func() bool {
-			return l.baseline == "" || logSize(c, farBroker, l.topic) == logSize(c, 1, l.topic)
+			return l.baseline == "" || logSize(c, farObserver, l.topic) == logSize(c, 1, l.topic)
 		})
 	}
-	check(c.Node(farBroker).Kill())
+	check(c.Node(farObserver).Kill())
 	for range latencyRounds {
 		round(observerKilled, 0, slices.DeleteFunc(slices.Clone(layouts), layout.waitsForFarBroker))
 	}

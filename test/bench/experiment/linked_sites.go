@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/link"
 )
 
 // linkedSites is a two-site cluster and its clients. The network link between the sites, east and west, can be slowed
@@ -26,7 +27,7 @@ func linkedSpec() localkafka.Spec {
 	return localkafka.Spec{
 		Brokers:     3,
 		Controllers: 1,
-		Linked:      east,
+		Network:     link.To(east...),
 		Racks:       map[int32]string{1: "east", 2: "east", remoteObserver: "west"},
 	}
 }
@@ -39,7 +40,7 @@ func observingFromWest(p profile) []string {
 // cutEastOff drops all packets, kills the given brokers, and waits until the controller has fenced east. It returns
 // the time of the cut.
 func (c *linkedSites) cutEastOff(crashing ...int32) time.Time {
-	check(c.source.SetCut(localkafka.CutAll))
+	check(link.Of(c.source).SetCut(link.CutAll))
 	cutAt := time.Now()
 	for _, id := range crashing {
 		check(c.source.Node(id).Kill())

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/report"
 )
 
@@ -75,12 +76,12 @@ func runReplication(s *session) {
 	settings := map[string]string{"min.insync.replicas": "1"}
 	for _, t := range tunings {
 		maps.Copy(settings, t.settings)
-		spec := localkafka.Spec{Brokers: 2, Voters: 1, Linked: []int32{observer}, Properties: settings}
+		spec := localkafka.Spec{Brokers: 2, Voters: 1, Network: link.To(observer), Properties: settings}
 		c := s.start(spec, "observer.broker.ids=2")
 		check(c.CreateTopic(s.ctx, ledger, slices.Repeat([][]int32{{1, observer}}, backlogPartitions)))
 		check(c.Node(observer).Stop(s.ctx))
 		s.writeBacklog(c)
-		check(c.SetLatency(50 * time.Millisecond))
+		check(link.Of(c).SetLatency(50 * time.Millisecond))
 		check(c.Node(observer).Start())
 
 		size := func() int64 { return logSize(c, observer, ledger) }

@@ -1,15 +1,19 @@
 package experiment
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 
 	"gonum.org/v1/gonum/stat"
 
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/report"
 )
@@ -146,8 +150,10 @@ func (r Result) Page() string {
 	d := r.Data
 	page.Heading(2, "Conditions")
 	page.Text(d.Method)
-	page.Textf("Kafka %s (KRaft) on %s, %s, commit %s. All nodes and clients share one machine (%s), and run with "+
-		"small heaps and, unless stated above, the C1 compiler only.", d.Release, d.Java, d.Date, d.Commit, d.Machine)
+	page.Textf("Kafka %s (KRaft) with the %s profile on %s, %s, commit %s. All nodes and clients share one machine (%s). "+
+		"The nodes have small heaps and, unless stated above, the JVM flags `%s`, which select the C1 compiler only.",
+		d.Release, cmp.Or(d.Profile, versions.Full), d.Java, d.Date, d.Commit, d.Machine,
+		strings.Join(localkafka.JVMFlags(localkafka.LightStartFlags()), " "))
 	page.List(d.patch().Describe()...)
 	page.Textf("Generated from %s. Reproduce with `make experiment NAME=%s VERSION=%s`.",
 		report.Link("the data", DataFile), r.Name, d.Release)

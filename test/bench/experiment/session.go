@@ -61,6 +61,7 @@ func NewEnvironment(
 			Release: t.Release.String(),
 			Machine: lab.DescribeHost(),
 			Java:    "JDK " + kafka.JDK.Version,
+			Profile: t.Profile,
 			Jars:    digests,
 		},
 		Kafka:         kafka,
@@ -133,6 +134,11 @@ func (s *session) start(spec localkafka.Spec, defaults ...string) *localkafka.Cl
 	}
 	check(c.AwaitConvergence(s.ctx))
 	return c
+}
+
+// listObservers writes the observer.ids file of every node, and waits until the running ones have read it.
+func (s *session) listObservers(c *localkafka.Cluster, observers ...int32) {
+	check(framework.SetObserverIDs(s.ctx, c, c.Nodes, observers...))
 }
 
 // startTwoSites starts brokers 1 and 2 in the rack east, and observers 3 and 4 in west, with automatic promotion.

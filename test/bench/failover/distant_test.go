@@ -22,6 +22,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
@@ -37,14 +38,14 @@ const roundTrip = 50 * time.Millisecond
 // controller and broker 3 are in west. Brokers 1 and 2 are behind a link, and have a lost record in every partition.
 func TestDistantFailback(t *testing.T) {
 	tier.Benchmark(t, *measure)
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	tool := *binary
 	if tool == "" {
 		tool = framework.Observerctl(t)
 	}
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:    3,
-		Linked:     []int32{1, 2},
+		Network:    link.To(1, 2),
 		Racks:      map[int32]string{1: "east", 2: "east", 3: "west"},
 		Properties: map[string]string{"log.index.size.max.bytes": "4096", "replica.lag.time.max.ms": "30000"},
 	})
@@ -60,7 +61,7 @@ func TestDistantFailback(t *testing.T) {
 	run("failover --to west --fenced")
 	writeToEachPartition(f, 3)
 	f.Restart(1, 2)
-	require.NoError(f, f.Cluster.SetLatency(roundTrip/2))
+	require.NoError(f, link.Of(f.Cluster).SetLatency(roundTrip/2))
 
 	table := report.NewTable(fmt.Sprint("failback of 100 partitions, ", roundTrip, " away"),
 		"requests across the link", "sequential", "time", "longest wait for an acknowledgment")

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
@@ -30,10 +31,10 @@ const (
 // TestProtectLatency adds a distant observer to a topic under traffic, while other partitions keep its fetcher busy.
 func TestProtectLatency(t *testing.T) {
 	tier.Benchmark(t, *measure)
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:    3,
-		Linked:     []int32{3},
+		Network:    link.To(3),
 		Properties: map[string]string{"min.insync.replicas": "1"},
 	})
 	f.Set("observer.broker.ids", "3")
@@ -43,8 +44,8 @@ func TestProtectLatency(t *testing.T) {
 	for range bulkBytes / framework.RecordSize {
 		require.NoError(f, f.Produce(client, "bulk", "", framework.RecordSize))
 	}
-	require.NoError(f, f.Cluster.SetLatency(roundTrip/2))
-	require.NoError(f, f.Cluster.SetBandwidth(8*bytesPerSecond))
+	require.NoError(f, link.Of(f.Cluster).SetLatency(roundTrip/2))
+	require.NoError(f, link.Of(f.Cluster).SetBandwidth(8*bytesPerSecond))
 
 	w := f.StartTraffic("live", 100)
 	f.AwaitWrites(w, 100) // the first writes wait for a connection and a producer ID

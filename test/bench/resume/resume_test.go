@@ -22,6 +22,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
@@ -54,7 +55,7 @@ type figure struct {
 // TestResumeTime prints the median and the range of each figure. Every trial has a new cluster.
 func TestResumeTime(t *testing.T) {
 	tier.Benchmark(t, *measure)
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	var plain, loaded []figure
 	for range *trials {
 		t.Run("no transactions", func(t *testing.T) { plain = append(plain, trial(t, 0)...) })
@@ -97,8 +98,8 @@ func trial(t *testing.T, stateBytes int) []figure {
 	s := startSite(t, stateBytes)
 	s.startApplication()
 
-	require.NoError(s, s.Cluster.SetCut(localkafka.CutAll))
-	s.Kill(s.Spec.Linked...)
+	require.NoError(s, link.Of(s.Cluster).SetCut(link.CutAll))
+	s.Kill(link.Of(s.Cluster).Nodes...)
 	crashed := time.Now()
 	s.AwaitLeader(topic, -1)
 
@@ -130,7 +131,7 @@ func startSite(t *testing.T, stateBytes int) site {
 		s.FillTransactionLog(statePartitions, stateBytes/statePartitions)
 	}
 	s.CreatePartitions(topic, s.Assignment)
-	s.AwaitISR(topic, s.Spec.Linked...)
+	s.AwaitISR(topic, link.Of(s.Cluster).Nodes...)
 	return s
 }
 
@@ -155,7 +156,7 @@ func (s site) startApplication() {
 		hasRead := func(o kadm.OffsetResponse) bool { return o.At > 0 }
 		require.Equal(t, len(s.Assignment), lo.CountBy(offsets.Sorted(), hasRead))
 	})
-	require.NoError(s, s.Cluster.SetLatency(s.RoundTrip/2))
+	require.NoError(s, link.Of(s.Cluster).SetLatency(s.RoundTrip/2))
 	s.awaitAllPartitions(received, time.Now())
 }
 

@@ -23,6 +23,7 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -39,10 +40,10 @@ const (
 // with a lease.
 func TestGuarantees(t *testing.T) {
 	tier.CI(t)
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	f := start(t, localkafka.Spec{
 		Brokers:    3,
-		Linked:     []int32{3},
+		Network:    link.To(3),
 		Properties: map[string]string{"offsets.topic.num.partitions": "1"},
 	})
 	milliseconds := fmt.Sprint(limit.Milliseconds())
@@ -63,7 +64,7 @@ func TestGuarantees(t *testing.T) {
 		f.Set("observer.topic."+topic+".broker.ids", "2")
 		f.Create(topic, []int32{3, 2})
 	}
-	require.NoError(f, f.Cluster.SetLatency(25*time.Millisecond))
+	require.NoError(f, link.Of(f.Cluster).SetLatency(25*time.Millisecond))
 
 	bounded := f.ProbeWrites(1, "bounded")
 	beforeMove := f.ProbeWrites(1, "moved")
@@ -86,7 +87,7 @@ func TestGuarantees(t *testing.T) {
 		assert.NotContains(f, f.ObserverState(1), "refused.bounded-0")
 	})
 
-	require.NoError(f, f.Cluster.SetCut(localkafka.CutAll))
+	require.NoError(f, link.Of(f.Cluster).SetCut(link.CutAll))
 	cut := time.Now()
 	// Wait before moving the leader. If the new leader restarted the timer, it would exceed the lag limit by this second.
 	f.Await("a second has passed", func(t *assert.CollectT) {
@@ -107,7 +108,7 @@ func TestGuarantees(t *testing.T) {
 	f.Subtest("AcksOneBypassesTheBound", func(f framework.Fixture) {
 		require.Contains(f, f.ObserverState(2), "refused.idle-0")
 		client := f.Client(kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()),
-			kgo.Dialer(f.Cluster.DialLocally))
+			kgo.Dialer(link.Of(f.Cluster).DialLocally))
 		require.NoError(f, f.Produce(client, "idle", "key", 10))
 	})
 	f.Subtest("LeaseHoldsWithoutObservers", func(f framework.Fixture) {
@@ -120,7 +121,7 @@ func TestGuarantees(t *testing.T) {
 		assert.Equal(f, "observer.lease.ms", f.ObserverState(3)["refused.leased-0"])
 	})
 
-	require.NoError(f, f.Cluster.SetCut(localkafka.CutNothing))
+	require.NoError(f, link.Of(f.Cluster).SetCut(link.CutNothing))
 	healed := time.Now()
 	f.Subtest("NoAcknowledgmentAfterTheLease", func(f framework.Fixture) {
 		f.Await("the old leader has learned of its successor", func(t *assert.CollectT) {

@@ -24,6 +24,7 @@ import (
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -33,10 +34,10 @@ const racingPartitions = 60
 // TestRoutineWork runs its subtests on a healthy cluster with two sites. Broker 4 is 100 ms away from all others.
 func TestRoutineWork(t *testing.T) {
 	tier.Shard(t, "broker")
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	f := start(t, localkafka.Spec{
 		Brokers: 4,
-		Linked:  []int32{4},
+		Network: link.To(4),
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 	})
 	f.Set("observer.broker.ids", "4")
@@ -66,11 +67,11 @@ func TestRoutineWork(t *testing.T) {
 // slowDown gives the link a round trip of 100 ms, and a bandwidth in bytes per second, until the test ends. Zero is
 // unlimited.
 func slowDown(f framework.Fixture, bandwidth int) {
-	require.NoError(f, f.Cluster.SetLatency(50*time.Millisecond))
-	require.NoError(f, f.Cluster.SetBandwidth(8*bandwidth))
+	require.NoError(f, link.Of(f.Cluster).SetLatency(50*time.Millisecond))
+	require.NoError(f, link.Of(f.Cluster).SetBandwidth(8*bandwidth))
 	f.Cleanup(func() {
-		assert.NoError(f, f.Cluster.SetLatency(0))
-		assert.NoError(f, f.Cluster.SetBandwidth(0))
+		assert.NoError(f, link.Of(f.Cluster).SetLatency(0))
+		assert.NoError(f, link.Of(f.Cluster).SetBandwidth(0))
 	})
 }
 
@@ -182,9 +183,9 @@ func testCutOffObserver(f framework.Fixture) {
 	awaitConsumed()
 	require.Zero(f, f.Gauge(f, 1, servedBytes), "the consumer must read from the observer")
 
-	require.NoError(f, f.Cluster.SetCut(localkafka.CutOutbound|localkafka.CutControllers))
+	require.NoError(f, link.Of(f.Cluster).SetCut(link.CutOutbound|link.CutControllers))
 	defer f.Converge()
-	defer func() { assert.NoError(f, f.Cluster.SetCut(localkafka.CutNothing)) }()
+	defer func() { assert.NoError(f, link.Of(f.Cluster).SetCut(link.CutNothing)) }()
 	awaitConsumed()
 	assert.EqualValues(f, 1, f.PreferredReadReplica(4, topic, 0))
 }
@@ -204,9 +205,9 @@ func testIdleCutOffObserver(f framework.Fixture) {
 		})
 	}
 	awaitCondition(health.CaughtUp)
-	require.NoError(f, f.Cluster.SetCut(localkafka.CutOutbound))
+	require.NoError(f, link.Of(f.Cluster).SetCut(link.CutOutbound))
 	defer awaitCondition(health.CaughtUp)
-	defer func() { assert.NoError(f, f.Cluster.SetCut(localkafka.CutNothing)) }()
+	defer func() { assert.NoError(f, link.Of(f.Cluster).SetCut(link.CutNothing)) }()
 	awaitCondition(health.Stalled)
 }
 

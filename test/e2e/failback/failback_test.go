@@ -24,6 +24,7 @@ import (
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -103,9 +104,9 @@ func TestHalfOfTheOldSiteIsBack(t *testing.T) {
 // The link returns when a failover has changed the roles, and is about to elect.
 func TestLinkReturnsBeforeTheElections(t *testing.T) {
 	tier.Shard(t, "failback")
-	tier.Requires(t, localkafka.CanLink())
-	c := start(t, localkafka.Spec{Mode: versions.KRaft, Linked: []int32{1, 2, 3}}, "a b c d", 4)
-	require.NoError(t, c.Cluster.SetCut(localkafka.CutAll))
+	tier.Requires(t, link.Available())
+	c := start(t, localkafka.Spec{Mode: versions.KRaft, Network: link.To(1, 2, 3)}, "a b c d", 4)
+	require.NoError(t, link.Of(c.Cluster).SetCut(link.CutAll))
 
 	settings := kafka.Settings{Bootstrap: []string{c.Cluster.Node(4).Addr()}, Timeouts: kafkatest.Patient}
 	client := lo.Must(kafka.Connect(settings, nil))
@@ -114,7 +115,7 @@ func TestLinkReturnsBeforeTheElections(t *testing.T) {
 		require.Equal(t, kafka.None, c.Describe(t, 4, orders).Partitions[0].Leader)
 	})
 	heal := beforeElections(func() {
-		require.NoError(t, c.Cluster.SetCut(localkafka.CutNothing))
+		require.NoError(t, link.Of(c.Cluster).SetCut(link.CutNothing))
 		c.AwaitPartitions(orders, "an old broker leads", func(p localkafka.Partition) bool { return p.Leader > 0 })
 		c.AwaitWrites(c.traffic, 5)
 	})

@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -145,7 +146,7 @@ func (s sites) fallBehind() {
 
 func (s sites) loseEast(v variant) {
 	if v.cutsLink() {
-		require.NoError(s, s.Cluster.SetCut(localkafka.CutAll))
+		require.NoError(s, link.Of(s.Cluster).SetCut(link.CutAll))
 		s.inEast.awaitMore(acknowledged, "east", 1)
 	}
 	s.Kill(v.killed...)
@@ -208,7 +209,7 @@ func (s sites) requireServiceInWest(v variant) {
 }
 
 func (s sites) regainEast(v variant) {
-	require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
+	require.NoError(s, link.Of(s.Cluster).SetCut(link.CutNothing))
 	s.Restart(v.killed...)
 	s.inEast.do("stop", "east") // the producer first resends the records that the old leader rejected
 	s.Command(exit.Failed, "status")
@@ -287,17 +288,17 @@ func TestFullReplicasReturnEmpty(t *testing.T) {
 // connect.
 func TestNobodyFetches(t *testing.T) {
 	tier.Shard(t, "failover")
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:    4,
-		Linked:     []int32{1},
+		Network:    link.To(1),
 		Properties: map[string]string{"replica.lag.time.max.ms": fmt.Sprint(framework.Patience.Milliseconds())},
 	})
 	f.Set("observer.broker.ids", "4")
 	f.Create("orders", []int32{1, 2, 3, 4})
 	f.AwaitAnswer(f.ProbeWrites(1, "orders"), time.Time{}, nil)
-	require.NoError(f, f.Cluster.SetCut(localkafka.CutInbound))
-	defer func() { assert.NoError(f, f.Cluster.SetCut(localkafka.CutNothing)) }() // unblocks the pending write
+	require.NoError(f, link.Of(f.Cluster).SetCut(link.CutInbound))
+	defer func() { assert.NoError(f, link.Of(f.Cluster).SetCut(link.CutNothing)) }() // unblocks the pending write
 
 	// Run status in the leader's network, because the leader cannot be reached from outside.
 	line := f.Cluster.Node(1).Beside(framework.Observerctl(f), "status", "-o", "json", "--bootstrap-server", f.Bootstrap())

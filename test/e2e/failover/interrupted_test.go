@@ -9,9 +9,9 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/recovery/state"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -31,7 +31,7 @@ func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
 
 	// The isolated coordinator acknowledges the commit before its lease expires, but neither its decision nor the commit
 	// marker reaches west.
-	require.NoError(s, s.Cluster.SetCut(localkafka.CutAll))
+	require.NoError(s, link.Of(s.Cluster).SetCut(link.CutAll))
 	s.inEast.do("commit", "payer")
 	s.Kill(east...)
 	s.Converge()
@@ -44,7 +44,7 @@ func TestOnlyTheLostCoordinatorHasTheCommit(t *testing.T) {
 	require.Equal(s, []string{"new"}, s.inWest.values(s, consumed, "local"), "the failover must abort the transaction")
 	s.requireInDoubtWithoutRewind("local")
 
-	require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
+	require.NoError(s, link.Of(s.Cluster).SetCut(link.CutNothing))
 	s.Restart(east...)
 	s.Command(exit.Failed, "status")
 	s.succeed("salvage --export-dir incident --yes")

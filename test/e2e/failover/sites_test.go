@@ -15,6 +15,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -39,14 +40,14 @@ type sites struct {
 // for the mode. With KRaft, observer.lease.ms is set, so an isolated leader stops accepting writes.
 func startSites(t *testing.T, mode versions.Mode, version string) sites {
 	tier.Full(t)
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	mode = cmp.Or(mode, versions.KRaft)
 	version = cmp.Or(version, framework.VersionFor(mode))
 	spec := localkafka.Spec{
 		Mode:    mode,
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
-		Linked:  east,
+		Network: link.To(east...),
 		Properties: map[string]string{
 			// Make Kafka move leadership back to the preferred replica as soon as it is eligible.
 			"auto.leader.rebalance.enable":            "true",

@@ -10,14 +10,15 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
 const (
 	// betweenSites stops replication. Both sites still reach the controller.
-	betweenSites = localkafka.ResetFetchers | localkafka.CutOutbound
+	betweenSites = link.ResetFetchers | link.CutOutbound
 	// aroundEast cuts east off from west and from the controller, but not from clients.
-	aroundEast = betweenSites | localkafka.CutControllers
+	aroundEast = betweenSites | link.CutControllers
 )
 
 // replicas makes broker 1 the leader of every partition. Broker 2 then holds no lease, which tests that a broker
@@ -28,12 +29,12 @@ var replicas = []int32{1, 2, 3, 4}
 type sites struct{ framework.Fixture }
 
 func startSites(t *testing.T) sites {
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 
 	s := sites{framework.Start(t, localkafka.Spec{
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
-		Linked:  []int32{1, 2},
+		Network: link.To(1, 2),
 		Properties: map[string]string{
 			"offsets.topic.num.partitions":     "1",
 			"group.initial.rebalance.delay.ms": "3000", // Kafka's default
@@ -43,9 +44,9 @@ func startSites(t *testing.T) sites {
 	return s
 }
 
-func (s sites) cut(kinds localkafka.Cut) {
+func (s sites) cut(kinds link.Cut) {
 	s.Helper()
-	require.NoError(s, s.Cluster.SetCut(kinds))
+	require.NoError(s, link.Of(s.Cluster).SetCut(kinds))
 }
 
 // awaitLeaderless waits until west knows that the controller has fenced east.

@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -71,12 +72,12 @@ type ledger struct {
 }
 
 func startCluster(t *testing.T, mode versions.Mode) *ledger {
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	spec := localkafka.Spec{
 		Mode:          mode,
 		Brokers:       4,
 		Racks:         map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
-		Linked:        east,
+		Network:       link.To(east...),
 		KafkaDefaults: true,
 		Properties: map[string]string{
 			"min.insync.replicas":                   "2",
@@ -174,7 +175,7 @@ func (l *ledger) resumeReplication() {
 // cutLink cuts east off from west and from the controller. The clients still reach east, and keep working there until
 // it is fenced: by the lease with KRaft, and by the operator with ZooKeeper.
 func (l *ledger) cutLink() {
-	require.NoError(l, l.Cluster.SetCut(localkafka.ResetFetchers|localkafka.CutOutbound|localkafka.CutControllers))
+	require.NoError(l, link.Of(l.Cluster).SetCut(link.ResetFetchers|link.CutOutbound|link.CutControllers))
 	l.awaitOutage()
 	if l.usesZooKeeper() {
 		l.Kill(east...)
@@ -193,7 +194,7 @@ func (l *ledger) cutLink() {
 }
 
 // cutSilently drops the clients' packets too, so their requests to east time out.
-func (l *ledger) cutSilently() { require.NoError(l, l.Cluster.SetCut(localkafka.CutAll)) }
+func (l *ledger) cutSilently() { require.NoError(l, link.Of(l.Cluster).SetCut(link.CutAll)) }
 
 // awaitOutage waits until only the partitions of the surviving coordinators have leaders.
 func (l *ledger) awaitOutage() {

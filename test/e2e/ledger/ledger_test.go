@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -85,7 +85,7 @@ func (l *ledger) survive(i incident) {
 	stopFast()
 
 	l.step(name + ": east returns")
-	require.NoError(l, l.Cluster.SetCut(localkafka.CutNothing))
+	require.NoError(l, link.Of(l.Cluster).SetCut(link.CutNothing))
 	if !l.Cluster.Node(east[0]).Running() {
 		l.Restart(east...)
 	}

@@ -27,6 +27,7 @@ import (
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -35,10 +36,10 @@ import (
 func TestMinimalProfile(t *testing.T) {
 	tier.Shard(t, "minimal")
 	t.Run("kraft", func(t *testing.T) {
-		operate(t, framework.Version, localkafka.Spec{Controllers: 3, Linked: []int32{2, 3, localkafka.FirstController}})
+		operate(t, framework.Version, localkafka.Spec{Controllers: 3, Network: link.To(2, 3, localkafka.FirstController)})
 	})
 	t.Run("zk", func(t *testing.T) {
-		operate(t, framework.MinimalZooKeeperModeVersion, localkafka.Spec{Mode: versions.ZK, Linked: []int32{2, 3}})
+		operate(t, framework.MinimalZooKeeperModeVersion, localkafka.Spec{Mode: versions.ZK, Network: link.To(2, 3)})
 	})
 }
 
@@ -76,7 +77,7 @@ type operator struct {
 }
 
 func operate(t *testing.T, version string, spec localkafka.Spec) {
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	spec.Brokers, spec.JMX, spec.KafkaDefaults = 4, true, true
 	spec.Properties = map[string]string{
 		"default.replication.factor": "3", "min.insync.replicas": "2", "num.partitions": "4",
@@ -276,12 +277,12 @@ func (o *operator) loseTwoZones() {
 	stranded := o.partitionsWhere(func(_ string, p localkafka.Partition) bool { return !slices.Contains(p.Replicas, 1) })
 	require.NotEmpty(o, stranded, "some partitions must lose their leader")
 
-	require.NoError(o, o.Cluster.SetCut(localkafka.CutAll))
-	o.Kill(o.Cluster.Spec.Linked...)
+	require.NoError(o, link.Of(o.Cluster).SetCut(link.CutAll))
+	o.Kill(link.Of(o.Cluster).Nodes...)
 	lost := time.Now()
 	require.NoError(o, o.Cluster.Await(o.Context(), framework.Patience, "the ISR shrinks", func(ctx context.Context) error {
 		partitions, err := o.Cluster.Partitions(ctx, 1, "orders")
-		if err == nil && lo.Some(partitions[0].ISR, o.Cluster.Spec.Linked) {
+		if err == nil && lo.Some(partitions[0].ISR, link.Of(o.Cluster).Nodes) {
 			return fmt.Errorf("the ISR is %v", partitions[0].ISR)
 		}
 		return err
@@ -307,8 +308,8 @@ func (o *operator) loseTwoZones() {
 
 // regainTwoZones starts the lost nodes, which have missed the promotion.
 func (o *operator) regainTwoZones() {
-	require.NoError(o, o.Cluster.SetCut(localkafka.CutNothing))
-	o.Restart(o.Cluster.Spec.Linked...)
+	require.NoError(o, link.Of(o.Cluster).SetCut(link.CutNothing))
+	o.Restart(link.Of(o.Cluster).Nodes...)
 	o.awaitAllWrites()
 	o.awaitObserver()
 }

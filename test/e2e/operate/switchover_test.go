@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -56,10 +57,10 @@ func TestSwitchoverUnderTransactions(t *testing.T) {
 // from its stale state until it receives the new metadata.
 func TestFormerCoordinator(t *testing.T) {
 	tier.Shard(t, "layout")
-	tier.Requires(t, localkafka.CanLink())
+	tier.Requires(t, link.Available())
 	f := framework.Start(t, localkafka.Spec{
 		Brokers:   3,
-		Linked:    []int32{1},
+		Network:   link.To(1),
 		Classpath: framework.Stock(t, framework.Version).Stock,
 		Properties: map[string]string{
 			"broker.session.timeout.ms":            "600000",
@@ -78,7 +79,7 @@ func TestFormerCoordinator(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, "CompleteCommit", described["ledger"].State)
 		})
-		require.NoError(t, f.Cluster.SetCut(localkafka.CutControllers))
+		require.NoError(t, link.Of(f.Cluster).SetCut(link.CutControllers))
 		election := kmsg.NewPtrElectLeadersRequest()
 		election.Topics = []kmsg.ElectLeadersRequestTopic{{Topic: transactionsTopic, Partitions: []int32{0}}}
 		resp, err := election.RequestWith(f.Context(), f.Broker(2))
@@ -90,7 +91,7 @@ func TestFormerCoordinator(t *testing.T) {
 	})
 	l.await("the former coordinator refuses a commit", func(p *ledgerProgress) bool { return p.Restarts > 0 })
 
-	require.NoError(t, f.Cluster.SetCut(localkafka.CutNothing))
+	require.NoError(t, link.Of(f.Cluster).SetCut(link.CutNothing))
 	l.awaitProgress()
 	l.stop(1)
 }

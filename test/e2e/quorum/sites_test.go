@@ -28,6 +28,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 )
 
@@ -106,8 +107,8 @@ func start(t *testing.T, l layout) *sites {
 		}
 	}
 	if l.keepsRunning {
-		tier.Requires(t, localkafka.CanLink())
-		spec.Linked = s.east
+		tier.Requires(t, link.Available())
+		spec.Network = link.To(s.east...)
 	}
 	if l.snapshots {
 		spec.Properties["metadata.log.max.record.bytes.between.snapshots"] = "1024"
@@ -147,7 +148,7 @@ func (s *sites) loseEast() {
 		s.Create("late", s.replicas)
 	}
 	if s.keepsRunning {
-		require.NoError(s, s.Cluster.SetCut(localkafka.CutAll))
+		require.NoError(s, link.Of(s.Cluster).SetCut(link.CutAll))
 		s.Kill(survivors...)
 		s.divergeEast()
 		return
@@ -164,7 +165,7 @@ func (s *sites) loseEast() {
 // divergeEast makes the isolated east elect another leader and accept writes. An ordinary election in west would reuse
 // that leader epoch.
 func (s *sites) divergeEast() {
-	client := s.Client(kgo.SeedBrokers(s.Cluster.Node(s.diverged).Addr()), kgo.Dialer(s.Cluster.DialLocally))
+	client := s.Client(kgo.SeedBrokers(s.Cluster.Node(s.diverged).Addr()), kgo.Dialer(link.Of(s.Cluster).DialLocally))
 	defer client.Close()
 	s.Kill(1)
 	s.Await("east has a new leader", func(t *assert.CollectT) {
@@ -270,7 +271,7 @@ func (s *sites) electWest() {
 func (s *sites) returnEast() {
 	s.Kill(lo.Without(s.east, s.recovered)...)
 	if s.keepsRunning {
-		require.NoError(s, s.Cluster.SetCut(localkafka.CutNothing))
+		require.NoError(s, link.Of(s.Cluster).SetCut(link.CutNothing))
 	}
 	others := lo.Without(s.voters, s.recovered)
 	for _, id := range others {

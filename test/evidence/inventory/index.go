@@ -7,6 +7,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/localkafka"
 	"observer-patch/internal/textutil"
 	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
@@ -14,7 +15,8 @@ import (
 )
 
 const introduction = `These results come from fault injection and experiments on real brokers. All nodes share one
-machine, and distances are simulated. The pages are generated from the stored data.`
+machine, and distances are simulated. The pages are generated from the stored data. Unless a page says otherwise, the
+brokers ran with the JVM flags %s.`
 
 const resultsIntroduction = `A release requires [some of these results](../CONTRIBUTING.md#releasing) to be recorded
 again. The others can be older than the patch. Each page gives the commit, and the command that repeats the result.`
@@ -32,7 +34,7 @@ func (inv *Inventory) renderIndex() (string, error) {
 
 	var page report.Page
 	page.Heading(1, "Evidence")
-	page.Text(introduction)
+	page.Textf(introduction, "`"+strings.Join(localkafka.JVMFlags(localkafka.LightStartFlags()), " ")+"`")
 
 	page.Heading(2, "Guarantees")
 	page.Text(runs.Staleness().Notice())

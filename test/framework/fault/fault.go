@@ -17,6 +17,7 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/segment"
 )
 
@@ -191,19 +192,19 @@ func FailLogDir(node int32, dir string) Fault {
 	}
 }
 
-// Partition drops all packets to and from node, which must be in localkafka.Spec.Linked.
-func Partition(node int32) Fault { return Cut(localkafka.CutAll, node) }
+// Partition drops all packets to and from node, which must be behind the cluster's link.
+func Partition(node int32) Fault { return Cut(link.CutAll, node) }
 
-// Cut drops the packets of the given kinds of connections. The nodes must be in localkafka.Spec.Linked.
-func Cut(kinds localkafka.Cut, nodes ...int32) Fault {
+// Cut drops the packets of the given kinds of connections. The nodes must be behind the cluster's link.
+func Cut(kinds link.Cut, nodes ...int32) Fault {
 	return Fault{
 		Name:  history.CutFault,
 		Nodes: nodes,
 		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
-			return c.SetCut(kinds)
+			return link.Of(c).SetCut(kinds)
 		},
 		heal: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
-			return c.SetCut(localkafka.CutNothing)
+			return link.Of(c).SetCut(link.CutNothing)
 		},
 	}
 }
@@ -211,20 +212,28 @@ func Cut(kinds localkafka.Cut, nodes ...int32) Fault {
 // LimitBandwidth limits the bandwidth toward the linked node, in bits per second.
 func LimitBandwidth(node int32, bits int) Fault {
 	return Fault{
-		Name:   "slow link",
-		Nodes:  []int32{node},
-		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetBandwidth(bits) },
-		heal:   func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetBandwidth(0) },
+		Name:  "slow link",
+		Nodes: []int32{node},
+		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+			return link.Of(c).SetBandwidth(bits)
+		},
+		heal: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+			return link.Of(c).SetBandwidth(0)
+		},
 	}
 }
 
 // AddLatency delays packets to and from the linked node by oneWay.
 func AddLatency(node int32, oneWay time.Duration) Fault {
 	return Fault{
-		Name:   "distance",
-		Nodes:  []int32{node},
-		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetLatency(oneWay) },
-		heal:   func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error { return c.SetLatency(0) },
+		Name:  "distance",
+		Nodes: []int32{node},
+		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+			return link.Of(c).SetLatency(oneWay)
+		},
+		heal: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+			return link.Of(c).SetLatency(0)
+		},
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/segment"
 	"observer-patch/test/robustness/drill"
 )
@@ -219,18 +220,18 @@ func (r *realCluster) HoldBack(broker int32, topics ...string) (resume func()) {
 
 func (r *realCluster) SetCut(cut drill.Cut) {
 	r.cut = cut
-	kinds := map[drill.Cut]localkafka.Cut{
-		drill.CutInbound:     localkafka.CutInbound,
-		drill.CutOutbound:    localkafka.CutOutbound,
-		drill.CutControllers: localkafka.CutControllers,
+	kinds := map[drill.Cut]link.Cut{
+		drill.CutInbound:     link.CutInbound,
+		drill.CutOutbound:    link.CutOutbound,
+		drill.CutControllers: link.CutControllers,
 	}
-	var links localkafka.Cut
+	var links link.Cut
 	for kind, link := range kinds {
 		if cut&kind != 0 {
 			links |= link
 		}
 	}
-	require.NoError(r.t, r.cluster.SetCut(links))
+	require.NoError(r.t, link.Of(r.cluster).SetCut(links))
 }
 
 // Visit has nothing to do, because all brokers run on this host.
@@ -362,7 +363,7 @@ func (r *realCluster) produce(
 	var wg sync.WaitGroup
 	for leader, topics := range byLeader {
 		client, err := kgo.NewClient(kgo.SeedBrokers(r.cluster.Node(leader).Addr()), kgo.ProduceRequestTimeout(timeout),
-			kgo.Dialer(r.cluster.DialLocally), kgo.MaxVersions(kversion.V3_6_0())) // newer versions omit topic names
+			kgo.Dialer(link.Of(r.cluster).DialLocally), kgo.MaxVersions(kversion.V3_6_0())) // newer versions omit topic names
 		require.NoError(r.t, err)
 		req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: int32(timeout.Milliseconds())}
 		for topic, partitions := range topics {

@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/drill"
 )
@@ -81,7 +82,7 @@ func TestRealBrokers(t *testing.T) {
 				}
 			}()
 			if len(layout.Linked) > 0 {
-				tier.Requires(t, localkafka.CanLink())
+				tier.Requires(t, link.Available())
 			}
 			if shared == nil {
 				shared = startCluster(t, launcher, layout, properties)
@@ -119,7 +120,7 @@ func startCluster(
 		LogDirs:       layout.LogDirs,
 		Properties:    properties,
 		KafkaDefaults: properties == nil,
-		Linked:        layout.Linked,
+		Network:       link.To(layout.Linked...),
 		Racks:         map[int32]string{},
 	}
 	for i, rack := range layout.Racks {

@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/robustness/scenario"
 )
 
@@ -78,14 +79,14 @@ func clusterSpec(p scenario.Plan, next []string) localkafka.Spec {
 		Migratable:  p.Migrate,
 		Properties:  p.Settings,
 		Jars:        map[string][]string{scenario.Next: next},
-		Linked:      p.Site,
+		Network:     link.To(p.Site...),
 		NodeJars:    map[int32]string{},
 	}
 	for _, id := range p.Stock {
 		spec.NodeJars[id] = framework.StockJars
 	}
 	if p.Linked != 0 {
-		spec.Linked = []int32{p.Linked}
+		spec.Network = link.To(p.Linked)
 	}
 	if p.Linked != 0 && p.Mode == versions.ZK {
 		spec.First = 1 // the first broker becomes the controller, which network faults must not affect

@@ -13,9 +13,9 @@ import (
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/robustness/check"
 )
 
@@ -71,7 +71,7 @@ func (l *Lab) loseEastAndFailOver() fault.Fault {
 	const unreplicated = time.Second
 
 	load := l.startInEast()
-	cut := l.Inject(fault.Cut(localkafka.CutInbound|localkafka.CutOutbound, eastBrokers...))
+	cut := l.Inject(fault.Cut(link.CutInbound|link.CutOutbound, eastBrokers...))
 	l.Hold(unreplicated)
 	lost := l.Inject(fault.Kill(eastBrokers...))
 	load.Abandon()
@@ -169,11 +169,11 @@ func (e *Evaluation) checkTruncationInPlace() {
 
 func failOverUnderRoamingProducer(l *Lab) {
 	options := l.trafficOptions(roaming, Rate, 0)
-	options.Dial = l.Cluster.DialLocally
+	options.Dial = link.Of(l.Cluster).DialLocally
 	load := l.startProducer(l.Cluster.Addrs(), options)
 	l.awaitRecords()
 
-	cut := l.Inject(fault.Cut(localkafka.CutAll, l.Plan.Site...))
+	cut := l.Inject(fault.Cut(link.CutAll, l.Plan.Site...))
 	l.AwaitOffline()
 	l.moveTo(westBrokers, "failover")
 	l.Rec.Mark(failedOverMark, 0, "")

@@ -24,6 +24,7 @@ import (
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/framework/traffic"
 	"observer-patch/test/robustness/check"
 )
@@ -123,7 +124,7 @@ func twoLinkedSites(controllersInEast int, defaults map[string]string) func(*Pla
 
 func cutBetweenSites(l *Lab) {
 	l.startInEast()
-	cut := l.Inject(fault.Cut(localkafka.CutInbound|localkafka.CutOutbound, eastBrokers...))
+	cut := l.Inject(fault.Cut(link.CutInbound|link.CutOutbound, eastBrokers...))
 	l.Hold(lease + 3*time.Second)
 	l.must(l.tryCommand(exit.Refused, "failover", "--to", localkafka.Rack(3)+","+localkafka.Rack(4), "--yes"))
 	l.AwaitWrites()
@@ -134,7 +135,7 @@ func cutBetweenSites(l *Lab) {
 
 func isolateActiveSite(l *Lab) {
 	load := l.startInEast()
-	cut := l.Inject(fault.Cut(localkafka.CutAll, l.Plan.Site...))
+	cut := l.Inject(fault.Cut(link.CutAll, l.Plan.Site...))
 	l.AwaitOffline()
 	l.moveTo(westBrokers, "failover")
 	l.writeInWest()
@@ -145,7 +146,7 @@ func isolateActiveSite(l *Lab) {
 
 func loseSiteWithLagLimit(l *Lab) {
 	load := l.startInEast()
-	cut := l.Inject(fault.Cut(localkafka.CutInbound|localkafka.CutOutbound, eastBrokers...))
+	cut := l.Inject(fault.Cut(link.CutInbound|link.CutOutbound, eastBrokers...))
 	l.Hold(2 * lagLimit)
 	lost := l.Inject(fault.Kill(l.Plan.Site...))
 	load.Abandon()
@@ -161,7 +162,7 @@ func loseSiteWithLagLimit(l *Lab) {
 func recoverQuorumAndReturn(l *Lab) {
 	const first, second = localkafka.FirstController, localkafka.FirstController + 1
 	load := l.startInEast()
-	cut := l.Inject(fault.Cut(localkafka.CutAll, l.Plan.Site...))
+	cut := l.Inject(fault.Cut(link.CutAll, l.Plan.Site...))
 	l.Hold(fencingDelay) // east still has a quorum, and keeps accepting writes
 	brokers := l.Inject(fault.Kill(eastBrokers...))
 	l.Inject(fault.Kill(first, second))
@@ -208,7 +209,7 @@ func (l *Lab) startInEast() *traffic.Producer {
 		if !slices.Contains(addrs, addr) {
 			return nil, &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
 		}
-		return l.Cluster.DialLocally(ctx, network, addr)
+		return link.Of(l.Cluster).DialLocally(ctx, network, addr)
 	}
 	load := l.startProducer(addrs, options)
 	l.awaitRecords()

@@ -12,6 +12,7 @@ import (
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/link"
 	"observer-patch/test/robustness/check"
 )
 
@@ -74,7 +75,7 @@ var cycles = map[string]func(l *Lab, r *rand.Rand){
 	},
 	"cut a full member off": func(l *Lab, r *rand.Rand) {
 		// A broker that is cut off only from the controllers is fenced, but still acts as a leader for its clients.
-		cuts := []localkafka.Cut{localkafka.CutAll, localkafka.CutControllers}
+		cuts := []link.Cut{link.CutAll, link.CutControllers}
 		cut := l.Inject(fault.Cut(cuts[r.IntN(len(cuts))], l.Plan.Linked))
 		l.Hold(time.Duration(r.IntN(8000)) * time.Millisecond)
 		l.Heal(cut)

@@ -70,7 +70,9 @@ func (o *experimentOptions) run(ctx context.Context, env *cmdutil.Env, name stri
 func (o *experimentOptions) measure(
 	ctx context.Context, env *cmdutil.Env, e experiment.Experiment,
 ) (experiment.Data, error) {
-	p, targets, err := new(cmdutil.SourceFlags).Open(env, &cmdutil.TargetFlags{Versions: []string{o.version}})
+	flags := cmdutil.TargetFlags{Versions: []string{o.version}}
+	flags.Profile = string(e.Profile())
+	p, targets, err := new(cmdutil.SourceFlags).Open(env, &flags)
 	if err != nil {
 		return experiment.Data{}, err
 	}

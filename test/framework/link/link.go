@@ -1,4 +1,5 @@
-package localkafka
+// Package link simulates the network between two sites of a local cluster.
+package link
 
 import (
 	"context"
@@ -15,12 +16,17 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"observer-patch/internal/localkafka"
 )
 
-// link is a simulated network link between the host and a network namespace. The nodes in Spec.Linked run in the
+// Link is a simulated network link between the host and a network namespace. Some nodes of a cluster run in the
 // namespace, "behind" the link. This process forwards all packets between two TUN devices, and can delay or drop them.
 // All other nodes run on the host side, so they can still reach each other when the link is cut.
-type link struct {
+type Link struct {
+	// Nodes lists the nodes behind the link. This is usually one broker or one site.
+	Nodes []int32
+
 	namespace string // network namespace
 	near      string // the interface on the host
 	far       string // the interface in the namespace
@@ -41,12 +47,12 @@ type link struct {
 	delivered atomic.Int64 // bytes in both directions
 }
 
-// Cut is a bit set that selects which kinds of connections across the link are blocked. See [Cluster.SetCut].
+// Cut is a bit set that selects which kinds of connections across the link are blocked. See [Link.SetCut].
 type Cut int
 
 // The kinds of connections that can be cut. Connections between nodes on the same side of the link are never affected.
 const (
-	// CutInbound blocks connections from brokers and clients to linked brokers. See also [Cluster.DialLocally].
+	// CutInbound blocks connections from brokers and clients to linked brokers. See also [Link.DialLocally].
 	CutInbound Cut = 1 << iota
 	// CutOutbound blocks connections from linked nodes to the other brokers.
 	CutOutbound
@@ -59,39 +65,49 @@ const (
 	CutAll         = CutInbound | CutOutbound | CutControllers
 )
 
-// CanLink returns nil if this machine supports Spec.Linked, which requires root, ip(8) and /dev/net/tun.
-func CanLink() error {
+// To returns a link for [localkafka.Spec.Network], with the given nodes behind it. Without nodes, it returns nil.
+func To(nodes ...int32) localkafka.Network {
+	if len(nodes) == 0 {
+		return nil
+	}
+	return &Link{Nodes: nodes}
+}
+
+// Of returns the link of a cluster. If it has none, the result is nil, and only [Link.DialLocally] succeeds.
+func Of(c *localkafka.Cluster) *Link {
+	l, _ := c.Spec.Network.(*Link)
+	return l
+}
+
+// Available returns nil if this machine supports links, which require root, ip(8) and /dev/net/tun.
+func Available() error {
 	if os.Geteuid() != 0 {
 		return errors.New("network namespaces need root")
 	}
-	l, err := newLink()
-	if err != nil {
+	var l Link
+	if err := l.Open(); err != nil {
 		return err
 	}
-	return l.remove()
+	return l.Close()
 }
 
-func newLink() (*link, error) {
+// Open creates the namespace and the interfaces.
+func (l *Link) Open() error {
 	// A random name and subnet keep the links of concurrent clusters apart.
 	n := rand.IntN(1 << 14)
 	id := fmt.Sprintf("%x-%x", os.Getpid(), n)
 	subnet := fmt.Sprintf("10.%d.%d", 192+n>>8, n&0xff)
-	l := &link{
-		namespace: "lab-" + id,
-		near:      "ln" + id,
-		far:       "lf" + id,
-		nearAddr:  subnet + ".1",
-		farAddr:   subnet + ".2",
-	}
+	l.namespace, l.near, l.far = "lab-"+id, "ln"+id, "lf"+id
+	l.nearAddr, l.farAddr = subnet+".1", subnet+".2"
 	for _, name := range []string{l.near, l.far} {
 		end, err := openTUN(name)
 		if err != nil {
-			return nil, errors.Join(err, l.closeEnds())
+			return errors.Join(err, l.closeEnds())
 		}
 		l.ends = append(l.ends, end)
 	}
 	if err := ip("netns add " + l.namespace); err != nil {
-		return nil, errors.Join(err, l.closeEnds())
+		return errors.Join(err, l.closeEnds())
 	}
 	for _, args := range []string{
 		"link set " + l.far + " netns " + l.namespace,
@@ -102,13 +118,13 @@ func newLink() (*link, error) {
 		"-n " + l.namespace + " link set " + l.far + " up",
 	} {
 		if err := ip(args); err != nil {
-			return nil, errors.Join(err, l.remove())
+			return errors.Join(err, l.Close())
 		}
 	}
 	unlimited := new(atomic.Int64)
 	go l.forward(l.ends[0], l.ends[1], &l.rate)
 	go l.forward(l.ends[1], l.ends[0], unlimited)
-	return l, nil
+	return nil
 }
 
 // packet is an IP packet that is waiting to be delivered at the time due.
@@ -121,7 +137,7 @@ type packet struct {
 const maxQueueDelay = 400 * time.Millisecond
 
 // forward relays packets in one direction until from is closed.
-func (l *link) forward(from io.ReadWriter, to io.Writer, rate *atomic.Int64) {
+func (l *Link) forward(from io.ReadWriter, to io.Writer, rate *atomic.Int64) {
 	inFlight := make(chan packet, 1<<16)
 	defer close(inFlight)
 	go func() {
@@ -160,12 +176,12 @@ func (l *link) forward(from io.ReadWriter, to io.Writer, rate *atomic.Int64) {
 }
 
 // passes reports whether the link delivers an IP packet now.
-func (l *link) passes(packet []byte) bool { return !l.drops(l.kindOf(packet)) }
+func (l *Link) passes(packet []byte) bool { return !l.drops(l.kindOf(packet)) }
 
-func (l *link) drops(kind Cut) bool { return Cut(l.cut.Load())&kind != 0 }
+func (l *Link) drops(kind Cut) bool { return Cut(l.cut.Load())&kind != 0 }
 
 // kindOf classifies an IP packet by the port on which its connection was accepted.
-func (l *link) kindOf(packet []byte) Cut {
+func (l *Link) kindOf(packet []byte) Cut {
 	// Skip the IPv4 header, whose length is given in 32-bit words (RFC 791). The TCP header begins with the two ports.
 	tcp := packet[min(len(packet), 4*int(packet[0]&0xf)):]
 	if len(tcp) < 4 {
@@ -183,40 +199,41 @@ func (l *link) kindOf(packet []byte) Cut {
 	return CutOutbound
 }
 
-// attach assigns a node's address and, if the node is behind the link, its network namespace. The node's ports must
-// already be reserved.
-func (l *link) attach(n *Node, behind bool) {
-	n.host = l.nearAddr
-	if behind {
-		n.host = l.farAddr
-		n.prefix = l.execPrefix()
-		n.link = l
-	}
+// Attach implements [localkafka.Network].
+func (l *Link) Attach(n *localkafka.Node) (host string, prefix []string) {
+	behind := slices.Contains(l.Nodes, n.ID)
 	switch {
 	case !n.IsBroker():
 		l.controllerPorts.Store(n.Port, true)
 	case behind:
 		l.brokerPorts.Store(n.Port, true)
 	}
-	if n.role == roleCombined {
-		l.controllerPorts.Store(n.quorumPort, true)
+	if n.QuorumPort != 0 {
+		l.controllerPorts.Store(n.QuorumPort, true)
 	}
+	if behind {
+		return l.farAddr, l.execPrefix()
+	}
+	return l.nearAddr, nil
 }
 
-// isCutOff reports whether this process cannot connect to the broker, because of [Cluster.SetCut].
-func (n *Node) isCutOff() bool { return n.link != nil && n.link.drops(CutInbound) }
+// IsCutOff reports whether this process cannot connect to a broker, because of [Link.SetCut].
+func (l *Link) IsCutOff(broker int32) bool {
+	return slices.Contains(l.Nodes, broker) && l.drops(CutInbound)
+}
 
-func (l *link) execPrefix() []string { return []string{"ip", "netns", "exec", l.namespace} }
+func (l *Link) execPrefix() []string { return []string{"ip", "netns", "exec", l.namespace} }
 
-// remove deletes the namespace and interfaces.
-func (l *link) remove() error { return errors.Join(ip("netns delete "+l.namespace), l.closeEnds()) }
+// Close deletes the namespace and interfaces.
+func (l *Link) Close() error { return errors.Join(ip("netns delete "+l.namespace), l.closeEnds()) }
 
 // closeEnds closes the interfaces, which deletes them.
-func (l *link) closeEnds() error {
+func (l *Link) closeEnds() error {
 	var errs []error
 	for _, end := range l.ends {
 		errs = append(errs, end.Close())
 	}
+	l.ends = nil
 	return errors.Join(errs...)
 }
 
@@ -229,41 +246,38 @@ func ip(args string) error {
 
 // SetCut blocks the given kinds of connections across the link, and restores all other kinds. Packets are dropped
 // silently, without an ICMP error. Only [ResetFetchers] sends a TCP reset.
-func (c *Cluster) SetCut(cut Cut) error {
-	return c.onLink(func(l *link) { l.cut.Store(int64(cut)) })
+func (l *Link) SetCut(cut Cut) error {
+	return l.ifPresent(func() { l.cut.Store(int64(cut)) })
 }
 
-// DialLocally connects to a node from the node's side of the link, so [Cluster.SetCut] does not affect the connection.
-func (c *Cluster) DialLocally(ctx context.Context, network, addr string) (net.Conn, error) {
-	if c.link != nil && strings.HasPrefix(addr, c.link.farAddr+":") {
-		return dialInNamespace(ctx, "/var/run/netns/"+c.link.namespace, network, addr)
+// DialLocally connects to a node from the node's side of the link, so [Link.SetCut] does not affect the connection.
+func (l *Link) DialLocally(ctx context.Context, network, addr string) (net.Conn, error) {
+	if l != nil && strings.HasPrefix(addr, l.farAddr+":") {
+		return dialInNamespace(ctx, "/var/run/netns/"+l.namespace, network, addr)
 	}
 	return new(net.Dialer).DialContext(ctx, network, addr)
 }
 
-// Beside returns a command line that runs on the same side of the link as a node.
-func (n *Node) Beside(command ...string) []string { return slices.Concat(n.prefix, command) }
-
-// SetBandwidth limits the bandwidth toward Spec.Linked, in bits per second. Zero removes the limit.
-func (c *Cluster) SetBandwidth(bits int) error {
-	return c.onLink(func(l *link) { l.rate.Store(int64(bits)) })
+// SetBandwidth limits the bandwidth toward the nodes behind the link, in bits per second. Zero removes the limit.
+func (l *Link) SetBandwidth(bits int) error {
+	return l.ifPresent(func() { l.rate.Store(int64(bits)) })
 }
 
-// SetLatency sets the one-way latency between Spec.Linked and all other nodes.
-func (c *Cluster) SetLatency(d time.Duration) error {
-	return c.onLink(func(l *link) { l.delay.Store(int64(d)) })
+// SetLatency sets the one-way latency across the link.
+func (l *Link) SetLatency(d time.Duration) error {
+	return l.ifPresent(func() { l.delay.Store(int64(d)) })
 }
 
-// LinkBytes returns the size of all IP packets that have crossed the link of Spec.Linked, in both directions.
-func (c *Cluster) LinkBytes() (bytes int64, err error) {
-	err = c.onLink(func(l *link) { bytes = l.delivered.Load() })
+// Bytes returns the size of all IP packets that have crossed the link, in both directions.
+func (l *Link) Bytes() (bytes int64, err error) {
+	err = l.ifPresent(func() { bytes = l.delivered.Load() })
 	return bytes, err
 }
 
-func (c *Cluster) onLink(do func(*link)) error {
-	if c.link == nil {
+func (l *Link) ifPresent(do func()) error {
+	if l == nil {
 		return errors.New("no node of this cluster is behind a link")
 	}
-	do(c.link)
+	do()
 	return nil
 }

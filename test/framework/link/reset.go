@@ -1,4 +1,4 @@
-package localkafka
+package link
 
 import (
 	"encoding/binary"

@@ -1,4 +1,4 @@
-package localkafka
+package link
 
 import (
 	"context"
@@ -13,9 +13,6 @@ import (
 
 	"observer-patch/test/framework/tier"
 )
-
-// A link is a simulated network connection between the host (near) and a network namespace (far). The "linked" nodes,
-// which are attached with true, run in the namespace.
 
 // probeTimeout is short only if no answer is expected, so that a busy machine cannot fail a test.
 func probeTimeout(expectAnswer bool) time.Duration {
@@ -44,7 +41,7 @@ func reachable(t *testing.T, addr, port string, limit time.Duration) bool {
 }
 
 // reachableFromNamespace probes the host from inside the namespace.
-func reachableFromNamespace(t *testing.T, l *link, port string, limit time.Duration) bool {
+func reachableFromNamespace(t *testing.T, l *Link, port string, limit time.Duration) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
@@ -57,12 +54,12 @@ func reachableFromNamespace(t *testing.T, l *link, port string, limit time.Durat
 func TestLinkPartition(t *testing.T) {
 	tier.CI(t)
 	tier.Root(t)
-	l, err := newLink()
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, l.remove()) })
-	l.attach(&Node{role: roleCombined, Port: 1, quorumPort: 2}, true)
-	l.attach(&Node{role: roleBroker, Port: 3}, false)
-	l.attach(&Node{role: roleController, Port: 4}, false)
+	l := &Link{Nodes: []int32{1}}
+	require.NoError(t, l.Open())
+	t.Cleanup(func() { require.NoError(t, l.Close()) })
+	l.brokerPorts.Store(1, true)
+	l.controllerPorts.Store(2, true)
+	l.controllerPorts.Store(4, true)
 	for _, tt := range []struct {
 		name string
 		cut  Cut
@@ -89,9 +86,9 @@ func TestLinkPartition(t *testing.T) {
 func TestLinkLatency(t *testing.T) {
 	tier.CI(t)
 	tier.Root(t)
-	l, err := newLink()
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, l.remove()) })
+	l := &Link{Nodes: []int32{1}}
+	require.NoError(t, l.Open())
+	t.Cleanup(func() { require.NoError(t, l.Close()) })
 	answer := func() time.Duration {
 		begin := time.Now()
 		require.True(t, reachable(t, l.farAddr, "1", probeTimeout(true)))
