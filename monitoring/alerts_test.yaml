@@ -225,6 +225,17 @@ tests:
           - {labels: '{alertname="KafkaObserverPromoted", cluster="a", source="jmx"}', value: 1}
           - {labels: '{alertname="KafkaPartitionsUnprotected", cluster="b", source="jmx"}', value: 1}
 
+  - name: no partition has an observer
+    interval: 1m
+    input_series:
+      - series: kafka_server_replicamanager_observercount{cluster="a", instance="1"}
+        values: 0x40
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="KafkaPartitionsUnprotected", cluster="a", source="jmx"}', value: 1}
+
   - name: promotion by watch
     interval: 1m
     input_series:

@@ -204,7 +204,7 @@ jobs:
           overwrite: true
 
   propose:
-    needs: discover
+    needs: [discover]
     if: ${{ !cancelled() && needs.discover.outputs.smoke == 'success' }}
     runs-on: ubuntu-24.04
     permissions:

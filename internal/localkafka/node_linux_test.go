@@ -2,6 +2,7 @@ package localkafka
 
 import (
 	"os/exec"
+	"syscall"
 	"testing"
 
 	"github.com/prometheus/procfs"
@@ -10,6 +11,7 @@ import (
 
 func TestPauseWaitsForTheStop(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "sleep", "3600")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // like a node
 	require.NoError(t, cmd.Start())
 	n := &Node{cmd: cmd, exited: make(chan struct{})}
 	process, err := procfs.NewProc(n.PID())

@@ -39,6 +39,7 @@ var formats = map[string]string{
 	"output-sentinel":            "maintaincmd: sentinel.Report",
 	"output-sentinel-advisories": "maintaincmd: advisory.Proposal",
 	"output-sentinel-recipe":     "maintaincmd: []recipe.Finding",
+	"output-smoke":               "democmd: smoke.Result",
 	"output-status":              "observerctl: status.Report",
 	"output-status-can-restart":  "observerctl: status.RestartCheck",
 	"output-tarball":             "deploycmd: archive.Result",

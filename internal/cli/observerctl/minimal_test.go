@@ -87,7 +87,7 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 		verdict    status.Severity
 	}{
 		{name: "minimal", spec: minimal(allBrokers...), verdict: status.OK},
-		{name: "downgraded", spec: minimal(allBrokers...), storesList: true, verdict: status.OK},
+		{name: "downgraded", spec: minimal(allBrokers...), storesList: true, verdict: status.Degraded},
 		{name: "the observer is not upgraded", spec: minimal(4), verdict: status.OK},
 		{name: "the leader ignores the stored list", spec: minimal(1), storesList: true, verdict: status.Unknown},
 		{name: "stock jars", spec: stock(allBrokers...), verdict: status.Unknown},
@@ -113,20 +113,22 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 				if test.verdict != status.OK {
 					code = exit.Failed
 				}
+				// Settings that every broker ignores deserve a warning, but block nothing.
+				isUsable := test.verdict == status.OK || len(test.spec.Minimal) == len(allBrokers)
 				for _, line := range needFullPatch {
 					c.run(exit.Refused, line, reason)
 				}
 				for _, line := range needAnyPatch {
-					if test.verdict != status.OK {
+					if !isUsable {
 						c.run(exit.Refused, line, reason)
 					}
 				}
-				c.run(code, "status --can-restart 2")
+				c.run(lo.Ternary(isUsable, exit.Done, exit.Failed), "status --can-restart 2")
 
 				report := c.status(code)
 				assert.Equal(c.t, test.verdict, report.Verdict)
-				assert.Equal(c.t, test.verdict == status.OK, report.Protection.Protected == 1)
-				assert.Equal(c.t, test.verdict == status.OK, report.ObserverLag.MaxRecords.Known)
+				assert.Equal(c.t, isUsable, report.Protection.Protected == 1)
+				assert.Equal(c.t, isUsable, report.ObserverLag.MaxRecords.Known)
 				assert.Empty(c.t, report.Advice)
 
 				var lags []status.ReplicaLag

@@ -63,7 +63,9 @@ func (a Admission) IsZero() bool { return len(a.rewinds.Planned)+len(a.rewinds.L
 func (a Admission) MarshalJSON() ([]byte, error) { return json.Marshal(a.rewinds) }
 
 // UnmarshalJSON decodes the rewinds.
-func (a *Admission) UnmarshalJSON(document []byte) error { return json.Unmarshal(document, &a.rewinds) }
+func (a *Admission) UnmarshalJSON(document []byte) error {
+	return kafka.DecodeStrictly(document, &a.rewinds)
+}
 
 // Planned returns the offset to which a failover is going to rewind the groups of a partition, if any. For Kafka's
 // internal topics, it only marks an election.
