@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/patch/anchor"
 )
 
@@ -100,7 +98,8 @@ func (p *Plan) likelyMatch(src []byte, hook anchor.Hook, mismatch anchor.Mismatc
 		return slices.ContainsFunc(taken, func(m anchor.Match) bool { return m.Op == anchor.Replace && m.Start == line })
 	}
 	proposal := anchor.Propose(mismatch.Path, src, hook, p.Target)
-	if proposal != nil && mismatch.Cause != anchor.NoBlock && (proposal.Match.Op != anchor.Replace || !isReplaced(proposal.Line)) {
+	isUsable := proposal != nil && (proposal.Match.Op != anchor.Replace || !isReplaced(proposal.Line))
+	if isUsable && mismatch.Cause != anchor.NoBlock {
 		return proposal.Match
 	}
 
@@ -109,9 +108,13 @@ func (p *Plan) likelyMatch(src []byte, hook anchor.Hook, mismatch anchor.Mismatc
 		Hook: hook.ID,
 		Why:  hook.Why,
 		Path: mismatch.Path,
-		Op:   lo.Ternary(place.Op == anchor.After, anchor.After, anchor.Before),
+		Op:   anchor.Before,
 		Body: anchor.Fill(place.Body, place.Fragment),
 		Pos:  hook.Pos,
+	}
+
+	if place.Op == anchor.After {
+		match.Op = anchor.After
 	}
 
 	switch {

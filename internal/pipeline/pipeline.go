@@ -3,8 +3,8 @@
 //	source → check anchors → apply hunks → compile → verify → bundle
 //
 // An anchor is a pattern that locates a place in Kafka's sources, and a hunk is the code inserted there. A target is a
-// Kafka version with its build variant, such as 4.1.0-kraft-minimal. A bundle is the output directory with the jars and their
-// compliance documents.
+// Kafka version with its build variant, such as 4.1.0-kraft-minimal. A bundle is the output directory with the jars and
+// their compliance documents.
 //
 // Start reading at [Build.Run]. The commands check, generate, apply, release, verify and sentinel differ only in how
 // they configure a [Pipeline], how far they run it, and what they do with the result.
@@ -132,9 +132,9 @@ func (p *Pipeline) Start(target versions.Target) *Build {
 // Close removes the build's temporary files.
 func (b *Build) Close() error { return os.RemoveAll(b.jarDir) }
 
-// Name returns the base name of the build's outputs, such as "4.1.0-kraft-minimal" or "4.1.0-kraft-minimal-with-patches". The name
-// stays the same when another extra patch is added. Otherwise a script with the old name would keep shipping the bundle
-// that lacks the newest patch.
+// Name returns the base name of the build's outputs, such as "4.1.0-kraft-minimal" or
+// "4.1.0-kraft-minimal-with-patches". The name stays the same when another extra patch is added. Otherwise a script
+// with the old name would keep shipping the bundle that lacks the newest patch.
 func (b *Build) Name() string {
 	switch {
 	case b.CustomPatch:

@@ -173,9 +173,9 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 	return r.checkKey(ctx)
 }
 
-// pinCreationTime sets the time of the image and the tarball. It reads SOURCE_DATE_EPOCH only with --update, and otherwise
-// keeps the value in the lock. The variable is often set to the time of the last commit. If every run read it,
-// committing the lock would change this input, and immediately make the lock stale.
+// pinCreationTime sets the time of the image and the tarball. It reads SOURCE_DATE_EPOCH only with --update, and
+// otherwise keeps the value in the lock. The variable is often set to the time of the last commit. If every run read
+// it, committing the lock would change this input, and immediately make the lock stale.
 func (r *releaseRun) pinCreationTime() {
 	epoch := r.locked.Inputs[epochVariable]
 	if r.Update {

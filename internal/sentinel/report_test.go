@@ -123,7 +123,9 @@ func sample() sentinel.Report {
 		Started:    "2026-01-02T03:04:05Z",
 		Steps:      steps,
 		Shard:      "1/2",
-		Targets:    []sentinel.Result{passed, drifted("4.2.0-kraft-full"), drifted("4.2.0-kraft-full-base"), integrityFailed, failed},
+		Targets: []sentinel.Result{
+			passed, drifted("4.2.0-kraft-full"), drifted("4.2.0-kraft-full-base"), integrityFailed, failed,
+		},
 		Candidates: []sentinel.Candidate{out, same, next},
 	}
 	r.Evaluate()

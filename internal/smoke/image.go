@@ -73,8 +73,8 @@ func (i Image) open(ctx context.Context, temp, cluster string) (_ *runtime, err 
 	if err != nil {
 		return nil, err
 	}
-	out, err := c.run(ctx, "image", "inspect", "--format", `{{.Architecture}} {{index .Config.Labels "`+image.ModeLabel+`"}}`,
-		reference)
+	const format = `{{.Architecture}} {{index .Config.Labels "` + image.ModeLabel + `"}}`
+	out, err := c.run(ctx, "image", "inspect", "--format", format, reference)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +119,8 @@ func (i Image) findEngine() (string, error) {
 // provide makes the engine have the image, and returns its name there.
 func (i Image) provide(ctx context.Context, c *container, temp string) (string, error) {
 	if _, err := c.run(ctx, "info"); err != nil {
-		return "", errkind.Refused.Errorf("the container engine does not work; start it, or choose another with --engine: %w", err)
+		return "", errkind.Refused.Errorf("the container engine does not work; start it, or choose another with "+
+			"--engine: %w", err)
 	}
 	if _, err := os.Stat(i.Reference); err != nil {
 		if _, err := c.run(ctx, "image", "inspect", i.Reference); err == nil && i.Platform == "" {

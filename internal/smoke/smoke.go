@@ -7,6 +7,7 @@ package smoke
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,8 +62,8 @@ type Result struct {
 	Passed  []Check `json:"passed"`
 }
 
-// Run starts the cluster, and calls passed after each check. It stops all processes before it returns. If a check fails,
-// the error gives the cause and the path of a log. Otherwise, and if ctx is canceled, no file remains.
+// Run starts the cluster, and calls passed after each check. It stops all processes before it returns. If a check
+// fails, the error gives the cause and the path of a log. Otherwise, and if ctx is canceled, no file remains.
 func Run(ctx context.Context, artifact Artifact, passed func(Result)) (_ Result, err error) {
 	dir, err := os.MkdirTemp("", "observer-patch-smoke-")
 	if err != nil {
@@ -74,7 +75,7 @@ func Run(ctx context.Context, artifact Artifact, passed func(Result)) (_ Result,
 			err = errors.Join(explain(err, logs), keepOnlyLogs(dir))
 			return
 		}
-		err = errors.Join(lo.CoalesceOrEmpty(ctx.Err(), err), os.RemoveAll(dir))
+		err = errors.Join(cmp.Or(ctx.Err(), err), os.RemoveAll(dir))
 	}()
 
 	if err := os.Mkdir(t.dir, 0o700); err != nil {
@@ -270,7 +271,7 @@ func (t *test) checkCodec(ctx context.Context, name string, id uint8) error {
 	if err := fetched.Err(); err != nil {
 		return err
 	}
-	if r, _ := lo.First(fetched.Records()); r == nil || !bytes.Equal(r.Value, value) || r.Attrs.CompressionType() != id {
+	if r := fetched.Records(); len(r) == 0 || !bytes.Equal(r[0].Value, value) || r[0].Attrs.CompressionType() != id {
 		return errors.New("the record has come back changed, or with another codec")
 	}
 	return nil

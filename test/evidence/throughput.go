@@ -39,6 +39,13 @@ type ThroughputCase struct {
 	HasList    bool `json:"hasList"`
 }
 
+func (c ThroughputCase) list() string {
+	if c.HasList {
+		return "one observer"
+	}
+	return "no observer"
+}
+
 // ThroughputResult compares a pair of brokers with a pair of stock brokers.
 type ThroughputResult struct {
 	ThroughputCase
@@ -103,8 +110,8 @@ func (t Throughput) Problems() (problems []string) {
 	}
 	for _, r := range t.Results {
 		if t.Verdict(r) == TargetMissed {
-			problems = append(problems, fmt.Sprintf("the %s profile missed a target with %d partitions, %s a list",
-				r.Jars, r.Partitions, lo.Ternary(r.HasList, "with", "without")))
+			problems = append(problems, fmt.Sprintf("the %s profile missed a target with %d partitions and %s",
+				r.Jars, r.Partitions, r.list()))
 		}
 	}
 	return problems
@@ -113,19 +120,20 @@ func (t Throughput) Problems() (problems []string) {
 const throughputMethod = `Measured on %s (commit %s) with Kafka %s, %d CPUs and the JVM flags %s.
 
 Four pairs of brokers take turns in one cluster, over %d restarts. Each pair is a leader and a follower, and gets
-1,000-byte records with acks=all in three partitions. Its other partitions have one record each. The throughput is that of
-bursts, and the latency is the median of single writes. A listed observer hosts no replica of these topics.
+1,000-byte records with acks=all in three partitions. Its other partitions have one record each. The throughput is
+that of bursts, and the latency is the median of single writes. A listed observer hosts no replica of these topics.
 
 The figures are relative to a pair of stock brokers, with their 95%% confidence intervals. The targets are at least %.2f
 for the throughput, and at most %.2f for the latency. A second pair of stock brokers is the control. A result is
 inconclusive if one of its intervals, or of the control's, includes a target's bound.`
 
 func (t Throughput) describe(page *report.Page) {
-	page.Textf(throughputMethod, t.Date, t.Commit, lo.FirstOrEmpty(t.Patches).Release, t.CPUs,
+	releases := lo.Uniq(lo.Map(t.Patches, func(p Patch, _ int) string { return p.Release }))
+	page.Textf(throughputMethod, t.Date, t.Commit, strings.Join(releases, ", "), t.CPUs,
 		"`"+strings.Join(t.JVMFlags, " ")+"`", t.Restarts, minThroughput, maxLatency)
 	table := report.NewTable("partitions", "observer list", "jars", "throughput", "latency", "targets")
 	for _, r := range t.Results {
-		table.Row(r.Partitions, lo.Ternary(r.HasList, "yes", "no"), r.Jars, r.Throughput, r.Latency, t.Verdict(r))
+		table.Row(r.Partitions, r.list(), r.Jars, r.Throughput, r.Latency, t.Verdict(r))
 	}
 	page.Table(table)
 	page.Textf("Runs differ from each other, so also see the %s.",

@@ -92,7 +92,8 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 			if !strings.HasPrefix(entry.Name, "observer.") {
 				continue
 			}
-			needsFullPatch := slices.Contains(c.spec.Minimal, to.broker) && !strings.HasPrefix(entry.Name, "observer.note.layout.")
+			isLayout := strings.HasPrefix(entry.Name, "observer.note.layout.")
+			needsFullPatch := slices.Contains(c.spec.Minimal, to.broker) && !isLayout
 			if !isDefinedKey(entry.Name) || needsFullPatch || slices.Contains(c.spec.Stock, to.broker) {
 				out.Configs[i].Value = nil
 			}

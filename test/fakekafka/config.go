@@ -196,7 +196,8 @@ func (c *Cluster) WriteObserverFile(observers []int32, nodes ...int32) {
 	c.applyConfigs()
 }
 
-// DamageObserverFile makes the observer.ids file of the nodes unreadable until it is written again. They keep their list.
+// DamageObserverFile makes the observer.ids file of the nodes unreadable until it is written again. They keep their
+// list.
 func (c *Cluster) DamageObserverFile(nodes ...int32) {
 	defer c.lock()()
 	for _, id := range nodes {

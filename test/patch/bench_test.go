@@ -138,7 +138,11 @@ func BenchmarkIdleFetch(t *testing.B) {
 	patched.runTool(t, "java", append([]string{"bench.IdleFetch", answer}, classes...)...)
 	waits, err := strconv.ParseBool(clitest.ReadFile(t, answer))
 	require.NoError(t, err)
-	fmt.Println(lo.Ternary(waits, "MISSED: the fetch waits for", "The fetch waits for none of"),
+	verdict := "The fetch waits for none of"
+	if waits {
+		verdict = "MISSED: the fetch waits for"
+	}
+	fmt.Println(verdict,
 		"the locks of the patch's", len(classes), "classes.")
 }
 

@@ -123,7 +123,11 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 						c.run(exit.Refused, line, reason)
 					}
 				}
-				c.run(lo.Ternary(isUsable, exit.Done, exit.Failed), "status --can-restart 2")
+				if isUsable {
+					c.run(exit.Done, "status --can-restart 2")
+				} else {
+					c.run(exit.Failed, "status --can-restart 2")
+				}
 
 				report := c.status(code)
 				assert.Equal(c.t, test.verdict, report.Verdict)

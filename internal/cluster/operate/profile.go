@@ -52,7 +52,8 @@ func CheckPatchToPromote(s *kafka.Snapshot) error {
 func CheckFullPatch(s *kafka.Snapshot) error {
 	if minimal := s.MinimalBrokers(); len(minimal) > 0 {
 		return advice.Refusef("this needs the full profile of the patch, but the minimal profile runs on %s; "+
-			"build it with 'observer-patch apply --profile full'. %s has the manual procedure", textutil.Brokers(minimal), minimalPage)
+			"build it with 'observer-patch apply --profile full'. %s has the manual procedure",
+			textutil.Brokers(minimal), minimalPage)
 	}
 	return CheckPatch(s)
 }

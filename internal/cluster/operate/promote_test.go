@@ -306,7 +306,7 @@ func TestPlanRefusals(t *testing.T) {
 			command: "elect",
 			refusal: "broker 4 has records of x-1",
 		},
-		{name: "a rack cannot be listed in the file", config: inFiles, command: "demote --rack a", refusal: "brokers 1 and 2"},
+		{name: "the file cannot list a rack", config: inFiles, command: "demote --rack a", refusal: "brokers 1 and 2"},
 		{
 			name:    "the minimal profile has no lists per topic",
 			config:  inFiles + "\nminimal",

@@ -158,7 +158,8 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	return out, out.store(s, planner.Layout)
 }
 
-// losingReplicas returns the topics, other than the given ones, in which a change turns a full replica into an observer.
+// losingReplicas returns the topics, other than the given ones, in which a change turns a full replica into an
+// observer.
 func losingReplicas(before, after *kafka.Snapshot, except []string) (topics []string) {
 	for p := range health.Partitions(before) {
 		demoted := func(broker int32) bool { return !p.IsObserver(broker) && p.Under(after.Observers).IsObserver(broker) }

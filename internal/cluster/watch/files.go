@@ -59,16 +59,17 @@ func (f *wantedFile) updates() kafka.ConfigUpdates {
 // reconcile returns the list that is wanted after a scan. It is nil if the files are not in use, or if the brokers have
 // never agreed on a list. The receiver may be nil.
 //
-// An operator has changed the list if a broker that had ours reports another one. Other brokers may just be slow, or may
-// have been down during a change. That list is adopted once all running brokers agree on it, or at once if it promotes
-// a broker during an incident, because writes may already depend on that. A broker that cannot read its file has no say.
+// An operator has changed the list if a broker that had ours reports another one. Other brokers may just be slow, or
+// may have been down during a change. That list is adopted once all running brokers agree on it, or at once if it
+// promotes a broker during an incident, because writes may already depend on that. A broker that cannot read its file
+// has no say.
 func (f *wantedFile) reconcile(s *kafka.Snapshot, now time.Time) (next *wantedFile, adopted bool) {
 	o := &s.Observers
 	if !o.UsesFile() {
 		return nil, false
 	}
 
-	readable := slices.Sorted(maps.Keys(lo.OmitByKeys(o.Files, lo.Keys(o.FileProblems))))
+	readable := lo.Without(slices.Sorted(maps.Keys(o.Files)), lo.Keys(o.FileProblems)...)
 	reporting := func(ids []int32) *wantedFile {
 		brokers := lo.Filter(readable, func(id int32, _ int) bool { return slices.Equal(o.Files[id].IDs, ids) })
 		return &wantedFile{IDs: ids, ConfirmedBy: brokers, Arrived: len(brokers) > 0 && len(brokers) == len(readable)}
@@ -96,7 +97,7 @@ func (f *wantedFile) reconcile(s *kafka.Snapshot, now time.Time) (next *wantedFi
 
 // promotesInIncident reports whether a change of the list only removes brokers, and partitions may depend on each.
 func promotesInIncident(s *kafka.Snapshot, before, after []int32) bool {
-	promoted, demoted := lo.Difference(before, after)
+	promoted, demoted := lo.Without(before, after...), lo.Without(after, before...)
 	return len(demoted) == 0 && lo.EveryBy(promoted, func(broker int32) bool { return inIncident(s, broker) })
 }
 

@@ -293,7 +293,8 @@ func TestFiles(t *testing.T) {
 }
 
 func TestADistributionThatEndsHalfwayIsRepeated(t *testing.T) {
-	for name, end := range map[string]func(context.Context) error{"failure": fail, "silent failure": succeed, "hang": hang} {
+	endings := map[string]func(context.Context) error{"failure": fail, "silent failure": succeed, "hang": hang}
+	for name, end := range endings {
 		t.Run(name, func(t *testing.T) {
 			withFiles(t, func(f *files) {
 				f.Kill(1, 2)

@@ -124,8 +124,8 @@ func (w *Watcher) Run(ctx context.Context) {
 }
 
 // Scan reads the cluster, updates the metrics, and promotes or demotes at most one broker. It then starts protecting
-// new topics in the background, where the observer.ids files are written too. Canceling ctx stops that work. Failures are
-// logged. Scan reports whether it has promoted a broker.
+// new topics in the background, where the observer.ids files are written too. Canceling ctx stops that work. Failures
+// are logged. Scan reports whether it has promoted a broker.
 func (w *Watcher) Scan(ctx context.Context) (promoted bool) {
 	start := time.Now()
 	// Check that the protector is idle before taking the snapshot, so that the snapshot includes all of its changes.

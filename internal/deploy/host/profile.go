@@ -4,13 +4,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/upstream/versions"
 )
 
 // The default profile is the minimal one, so it is easy to replace the full profile by accident. A rollback lies
-// between two installations, and must leave exactly the stock files. It therefore records the profile that it removes in
-// an extended attribute of the libs directory. On a file system without those, the change goes unnoticed here.
+// between two installations, and must leave exactly the stock files. It therefore records the profile that it removes
+// in an extended attribute of the libs directory. On a file system without those, the change goes unnoticed here.
 const formerProfileAttribute = "user.observer-patch.former-profile"
+
+// The profiles, as a jar declares them.
+const minimalProfile, fullProfile = "minimal", "full"
 
 const (
 	smallerProfile = "the minimal profile replaces the full one; it ignores the observer.* settings of the cluster, " +
@@ -19,10 +21,10 @@ const (
 )
 
 // installedProfile returns the profile of the jars that were last scanned, or "".
-func (h *Home) installedProfile() versions.Profile {
+func (h *Home) installedProfile() string {
 	for _, f := range h.files {
 		if f.patch != nil {
-			return versions.Profile(f.patch.Profile)
+			return f.patch.Profile
 		}
 	}
 	return ""
@@ -35,20 +37,20 @@ func (h *Home) rememberProfile() {
 }
 
 // formerProfile returns the profile that the last rollback has removed, or "".
-func (h *Home) formerProfile() versions.Profile {
+func (h *Home) formerProfile() string {
 	value := make([]byte, 32)
 	n, _ := unix.Getxattr(h.Libs, formerProfileAttribute, value)
-	return versions.Profile(value[:max(n, 0)])
+	return string(value[:max(n, 0)])
 }
 
-func (op *operation) warnOfSmallerProfile(b *bundle.Bundle, old versions.Profile) {
-	if old == versions.Full && b.Statement.Predicate.BuildDefinition.External.Profile == string(versions.Minimal) {
+func (op *operation) warnOfSmallerProfile(b *bundle.Bundle, old string) {
+	if old == fullProfile && b.Statement.Predicate.BuildDefinition.External.Profile == minimalProfile {
 		op.Log.Warn(smallerProfile + "; " + keepFullProfile)
 	}
 }
 
 func (r *Report) checkProfile(h *Home) {
-	if h.formerProfile() == versions.Full && h.installedProfile() == versions.Minimal {
+	if h.formerProfile() == fullProfile && h.installedProfile() == minimalProfile {
 		r.addFinding(Warning, "profile-reduced", keepFullProfile, smallerProfile)
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// addLicenseDocuments adds the list of changes to the NOTICE of a Kafka home, updates its LICENSE, and adds [bundle.LicenseDocuments] in the
-// same place as in a tarball. These files go into the layer, because some tools drop OCI attachments when they copy an
-// image.
+// addLicenseDocuments adds the list of changes to the NOTICE of a Kafka home, updates its LICENSE, and adds
+// [bundle.LicenseDocuments] in the same place as in a tarball. These files go into the layer, because some tools drop
+// OCI attachments when they copy an image.
 func (s Spec) addLicenseDocuments(top layerBuilder, report *PlatformImage, files *tartree.Stack, home string) error {
 	dir := path.Join(home, bundle.DocumentsDir)
 	if files.Tree[dir] != nil || len(files.Tree.Glob(dir, "*")) > 0 {

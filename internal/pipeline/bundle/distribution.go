@@ -33,7 +33,12 @@ type Distribution struct {
 }
 
 // FormatTime returns a time in RFC 3339, or "" if it is zero.
-func FormatTime(t time.Time) string { return lo.Ternary(t.IsZero(), "", t.UTC().Format(time.RFC3339)) }
+func FormatTime(t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return t.UTC().Format(time.RFC3339)
+}
 
 // Replacement records that the library Old was replaced with New. If Old is zero, New was added.
 type Replacement struct {

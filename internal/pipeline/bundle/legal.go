@@ -25,7 +25,13 @@ var legalFile = regexp.MustCompile(`(?i)^(?:META-INF/)?(LICENSE|NOTICE)(?:\.txt|
 
 // ReadLegal returns the license of a library, given its jar.
 func ReadLegal(l Library, j jar.Reader) (Legal, error) {
-	names := lo.CoalesceSliceOrEmpty(l.ResolvedLicenses, l.Licenses, lo.Compact([]string{reviewedLicense(l.Coordinates)}))
+	names := l.ResolvedLicenses
+	if len(names) == 0 {
+		names = l.Licenses
+	}
+	if len(names) == 0 {
+		names = lo.Without([]string{reviewedLicense(l.Coordinates)}, "")
+	}
 	texts := map[string][]string{}
 	for _, entry := range j.Names() {
 		if kind := legalFile.FindStringSubmatch(entry); kind != nil {

@@ -91,6 +91,10 @@ func (c Contents) sbom() ([]byte, error) {
 		}
 	}
 
+	version := c.Target.String()
+	if c.CustomPatch {
+		version = c.Target.WithoutProfile()
+	}
 	bom := cdx.NewBOM()
 	bom.SerialNumber = serialNumber(c.Jars)
 	bom.Metadata = &cdx.Metadata{
@@ -100,7 +104,7 @@ func (c Contents) sbom() ([]byte, error) {
 			BOMRef:      "bundle",
 			Type:        cdx.ComponentTypeApplication,
 			Name:        "observer-patch-bundle",
-			Version:     lo.Ternary(c.CustomPatch, c.Target.WithoutProfile(), c.Target.String()),
+			Version:     version,
 			Description: "upstream Kafka " + c.Target.Release.String() + " with observer replicas",
 		},
 		Tools: &cdx.ToolsChoice{
@@ -124,8 +128,8 @@ func supplierOf(c cdx.Component) *cdx.OrganizationalEntity {
 	return &cdx.OrganizationalEntity{Name: name}
 }
 
-// addRelations sets the suppliers and the dependencies, which are among the NTIA's minimum elements. The subject depends
-// on its jars, and a jar on the libraries that are embedded in it, which follow it in the list.
+// addRelations sets the suppliers and the dependencies, which are among the NTIA's minimum elements. The subject
+// depends on its jars, and a jar on the libraries that are embedded in it, which follow it in the list.
 func addRelations(bom *cdx.BOM) {
 	subject := bom.Metadata.Component
 	subject.Supplier = supplierOf(*subject)

@@ -172,7 +172,8 @@ func TestTargets(t *testing.T) {
 			version: "3.7.1",
 			mode:    "all",
 			scala:   "all",
-			want:    "3.7.1-both-minimal 3.7.1-both-scala2.12-minimal 3.7.1-zk-minimal 3.7.1-zk-scala2.12-minimal 3.7.1-kraft-minimal 3.7.1-kraft-scala2.12-minimal",
+			want: "3.7.1-both-minimal 3.7.1-both-scala2.12-minimal 3.7.1-zk-minimal " +
+				"3.7.1-zk-scala2.12-minimal 3.7.1-kraft-minimal 3.7.1-kraft-scala2.12-minimal",
 		},
 		{
 			name:    "the default Scala version is not in the name",

@@ -31,9 +31,9 @@ var exactlyOnce = Experiment{
 	evaluate:  evaluateExactlyOnce,
 	method: `The topic and the transaction log have two full replicas and two observers. A
 producer commits two transactions and aborts the third, repeatedly. For the failover, both full replicas get kill -9 in
-turn while it runs, and an observer is promoted after each. One former observer then leads, and the other follows. The log digest covers all bytes of the
-segment files, and hence each batch's CRC, producer ID and epoch, and each marker. The view digest covers the offsets
-and records that a read_committed consumer gets from that broker.`,
+turn while it runs, and an observer is promoted after each. One former observer then leads, and the other follows. The
+log digest covers all bytes of the segment files, and hence each batch's CRC, producer ID and epoch, and each marker.
+The view digest covers the offsets and records that a read_committed consumer gets from that broker.`,
 }
 
 func runExactlyOnce(s *session) {

@@ -45,12 +45,12 @@ var latency = Experiment{
 	run:       runLatency,
 	evaluate:  evaluateLatency,
 	method: fmt.Sprintf(`Brokers 1 to 3 have no delay between them. Brokers 4 and 5 are behind a link with the given
-round-trip time, and broker 4 is an observer. Each layout is a topic of one partition, led by broker 1. One idempotent producer writes 1 kB records, one at a
-time. Each of %d rounds visits every round-trip time and, in random order, every layout, for %d writes (one with the
-far broker in the ISR) after two round trips of unmeasured ones.
-The rounds with a killed observer come last. Ratios are geometric means of the rounds' mean
-latencies, with 95 %% confidence intervals. The far brokers are pinned to one CPU and the other nodes to the rest, to
-approximate a separate host. The producer and the simulated link may use any CPU.`, latencyRounds, blockWrites),
+round-trip time, and broker 4 is an observer. Each layout is a topic of one partition, led by broker 1. One idempotent
+producer writes 1 kB records, one at a time. Each of %d rounds visits every round-trip time and, in random order,
+every layout, for %d writes (one with the far broker in the ISR) after two round trips of unmeasured ones. The rounds
+with a killed observer come last. Ratios are geometric means of the rounds' mean latencies, with 95 %% confidence
+intervals. The far brokers are pinned to one CPU and the other nodes to the rest, to approximate a separate host. The
+producer and the simulated link may use any CPU.`, latencyRounds, blockWrites),
 }
 
 type layout struct {

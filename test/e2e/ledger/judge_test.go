@@ -76,8 +76,8 @@ func (e evidence) eventsOf(a application) []event {
 }
 
 // judgeTransfers checks that each transfer is complete or invisible, complete if its commit succeeded, and invisible if
-// it was aborted. A transfer that was committed before the failover may be incomplete, but only if west lacks one of its
-// records or any sign of the commit.
+// it was aborted. A transfer that was committed before the failover may be incomplete, but only if west lacks one of
+// its records or any sign of the commit.
 func (e evidence) judgeTransfers(a application, v violations) {
 	before, after, stored := e.survived.parts(visible), e.final.parts(visible), e.survived.parts(visible, open)
 	succeeded := map[value]time.Time{}

@@ -20,7 +20,8 @@ import (
 const sshd = "/usr/sbin/sshd"
 
 // startSSHD gets the node's directory and the configuration. sshd needs /run/sshd, which only its service creates.
-const startSSHD = `mount --bind "$0" /mnt && mount -t tmpfs tmpfs /run && mkdir /run/sshd && exec ` + sshd + ` -D -e -f "$1"`
+const startSSHD = `mount --bind "$0" /mnt && mount -t tmpfs tmpfs /run && mkdir /run/sshd && exec ` +
+	sshd + ` -D -e -f "$1"`
 
 // The ssh user has a strict umask. While the node's directory has the file diskFull, every write to a file fails.
 const (

@@ -280,7 +280,7 @@ func (o *operator) loseTwoZones() {
 	require.NoError(o, link.Of(o.Cluster).SetCut(link.CutAll))
 	o.Kill(link.Of(o.Cluster).Nodes...)
 	lost := time.Now()
-	require.NoError(o, o.Cluster.Await(o.Context(), framework.Patience, "the ISR shrinks", func(ctx context.Context) error {
+	require.NoError(o, o.Cluster.Await(o.Context(), framework.Patience, "an ISR shrinks", func(ctx context.Context) error {
 		partitions, err := o.Cluster.Partitions(ctx, 1, "orders")
 		if err == nil && lo.Some(partitions[0].ISR, link.Of(o.Cluster).Nodes) {
 			return fmt.Errorf("the ISR is %v", partitions[0].ISR)

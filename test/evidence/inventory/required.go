@@ -75,7 +75,8 @@ func MakeTargets() []string {
 	)
 }
 
-// Plans returns the runs of a [Part], or of any column of the fault matrix, such as "3.9.2-zk-full" or "3.7.1-zk-minimal".
+// Plans returns the runs of a [Part], or of any column of the fault matrix, such as "3.9.2-zk-full" or
+// "3.7.1-zk-minimal".
 func Plans(name string) ([]scenario.Plan, error) {
 	var partNames []string
 	for _, part := range Parts() {

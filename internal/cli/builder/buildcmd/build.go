@@ -1,5 +1,6 @@
 // Package buildcmd implements the commands that build and verify patched jars. A target is a Kafka version with its
-// build variant, such as 4.1.0-kraft-minimal. A bundle is the output directory with a target's jars and compliance documents.
+// build variant, such as 4.1.0-kraft-minimal. A bundle is the output directory with a target's jars and compliance
+// documents.
 package buildcmd
 
 import (

@@ -57,7 +57,7 @@ published jars only by the observer patch. If they also contain your own patch, 
 Scripts, the JVM, the operating system and an image's signature are not checked. Exit code 4 means that
 something differs.`,
 		Example: `  observer-patch verify dist/4.1.0-kraft-minimal
-  observer-patch verify dist/4.1.0-kraft-minimal --signer release@example.org --allowed-signers signers --kafka-home /opt/kafka
+  observer-patch verify dist/4.1.0-kraft-minimal --signer release@example.org --allowed-signers signers
   observer-patch verify registry.example/kafka:4.1.0-observer --with-patch fix.diff`,
 		Args: cli.ExactlyOneArg("a bundle's directory, an image or a tarball"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -44,8 +43,11 @@ func (s *TargetFlags) AddFlags(f *pflag.FlagSet) {
 	f.StringArrayVar(&s.Versions, "version", nil, VersionsHelp)
 	f.StringVar(&s.Mode, "mode", "", ModeHelp+"; default: both for 3.x, otherwise kraft")
 	f.StringVar(&s.Scala, "scala", "", "Scala version: 2.12, 2.13 or all; default: 2.13")
-	f.StringVar(&s.Profile, "profile", s.Profile,
-		"variant of the patch: minimal, full or all"+lo.Ternary(s.Profile == "", "; default: minimal", ""))
+	profiles := "variant of the patch: minimal, full or all"
+	if s.Profile == "" {
+		profiles += "; default: minimal"
+	}
+	f.StringVar(&s.Profile, "profile", s.Profile, profiles)
 }
 
 // ModeHelp is the usage text of --mode.

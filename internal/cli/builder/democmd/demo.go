@@ -37,8 +37,8 @@ func New(env *cmdutil.Env) *cobra.Command {
 		Long: `Start four patched brokers locally, and kill two of the three in-sync replicas under traffic. The
 observer joins the ISR, and writes continue.
 
-The demo builds the full profile if necessary, needs 2 GB of memory, and uses shorter timeouts than Kafka's defaults. It deletes the cluster
-afterwards.`,
+The demo builds the full profile if necessary, needs 2 GB of memory, and uses shorter timeouts than Kafka's
+defaults. It deletes the cluster afterwards.`,
 		Example: "  observer-patch demo\n  observer-patch demo 3.9.2",
 		Args:    cobra.MatchAll(noMisspelledSubcommand, cobra.MaximumNArgs(1)),
 
@@ -106,7 +106,8 @@ func run(ctx context.Context, env *cmdutil.Env, version, eventsFile string) erro
 // prepare returns the demo options for a Kafka version. It builds the patched jars if they are missing. The demo
 // shows automatic promotion and the site failover, so it needs the full profile.
 func prepare(ctx context.Context, env *cmdutil.Env, version string) (demo.Options, error) {
-	selection := cmdutil.TargetFlags{Versions: []string{version}, Variant: versions.Variant{Profile: string(versions.Full)}}
+	selection := cmdutil.TargetFlags{Versions: []string{version}}
+	selection.Profile = string(versions.Full)
 	p, targets, err := new(cmdutil.SourceFlags).Open(env, &selection)
 	if err != nil {
 		return demo.Options{}, err

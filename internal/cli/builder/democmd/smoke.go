@@ -53,7 +53,7 @@ The command executes ARTIFACT, so do not run it where it can read a signing key.
 	}
 
 	f := cmd.Flags()
-	f.StringVar(&o.image.Platform, "platform", "", "the platform of an image, such as linux/arm64; default: this machine's")
+	f.StringVar(&o.image.Platform, "platform", "", "platform of an image, such as linux/arm64; default: this machine's")
 	f.StringVar(&o.image.Engine, "engine", "", "the container engine for an image: podman or docker")
 	f.StringVar(&o.jdk, "jdk", "", "run a bundle with the JDK in this `directory`")
 	o.format.AddFlag(cmd)

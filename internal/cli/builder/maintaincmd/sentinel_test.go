@@ -64,7 +64,8 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	lock, err := bundle.ReadOutputs(os.DirFS(data))
 	require.NoError(t, err)
 	// Without the Scala changes, this build patches only one jar. Entries for the complete patch list two jars.
-	built, found := lo.Find(lock.Targets["4.1.0-kraft-minimal"], func(l bundle.LockedOutput) bool { return len(l.Jars) == 1 })
+	locked := lock.Targets["4.1.0-kraft-minimal"]
+	built, found := lo.Find(locked, func(l bundle.LockedOutput) bool { return len(l.Jars) == 1 })
 	require.True(t, found)
 	for name := range built.Jars {
 		built.Jars[name] = strings.Repeat("0", 64)

@@ -300,8 +300,11 @@ func (pl *planner) previewGroups(ctx context.Context) (preview GroupsPreview) {
 	for _, g := range groups {
 		changes := lo.KeyBy(g.Changes, func(c group.Change) group.Key { return c.Key })
 		for _, key := range slices.SortedFunc(maps.Keys(g.Affected), group.Key.Compare) {
-			unchanged := group.Change{Key: key, From: kafka.Known(g.Affected[key].Offset), To: g.Affected[key].Offset}
-			preview.Offsets = append(preview.Offsets, lo.ValueOr(changes, key, unchanged))
+			change, isChanged := changes[key]
+			if !isChanged {
+				change = group.Change{Key: key, From: kafka.Known(g.Affected[key].Offset), To: g.Affected[key].Offset}
+			}
+			preview.Offsets = append(preview.Offsets, change)
 		}
 	}
 	preview.MaySkip, preview.Err = group.MaySkip(groups), err

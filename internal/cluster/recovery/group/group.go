@@ -314,8 +314,8 @@ func (r Repair) decide(g *Group, members []Member, commits Commits) {
 	slices.SortFunc(g.Changes, func(a, b Change) int { return a.Compare(b.Key) })
 }
 
-// addFirstCommits implements [Repair.Start]. A group reads the topics of its members, and those in which it has commits.
-// One without any commit may not want any, and is left alone.
+// addFirstCommits implements [Repair.Start]. A group reads the topics of its members, and those in which it has
+// commits. One without any commit may not want any, and is left alone.
 func (r Repair) addFirstCommits(g *Group, members []Member, commits Commits) {
 	if !g.Subscribed {
 		g.MaySkip = len(g.Affected) > 0

@@ -45,8 +45,15 @@ func (r Repair) Preview(ctx context.Context, search txn.Search, except []string)
 		keys := lo.GroupBy(lo.Keys(log.commits), func(key Key) string { return key.Group })
 		for _, name := range lo.Without(lo.Union(lo.Keys(keys), lo.Keys(log.members)), except...) {
 			g := Group{Name: name, Subscribed: lo.HasKey(log.members, name)}
-			members := lo.MapToSlice(log.members[name], func(_ string, topics []string) Member { return Member{topics: topics} })
-			r.decide(&g, members, lo.PickByKeys(log.commits, keys[name]))
+			var members []Member
+			for _, topics := range log.members[name] {
+				members = append(members, Member{topics: topics})
+			}
+			commits := make(map[Key]Commit, len(keys[name]))
+			for _, key := range keys[name] {
+				commits[key] = log.commits[key]
+			}
+			r.decide(&g, members, commits)
 			byName[name] = g
 		}
 	}
@@ -89,7 +96,10 @@ func (l loggedGroups) addMembers(version uint16, key *kbin.Reader, value []byte)
 	}
 
 	group := key.String()
-	members := lo.ValueOr(l.members, group, map[string][]string{})
+	members := l.members[group]
+	if members == nil {
+		members = map[string][]string{}
+	}
 	switch {
 	case version == consumerMemberKey && value == nil:
 		delete(members, key.String())
@@ -108,9 +118,10 @@ func (l loggedGroups) addMembers(version uint16, key *kbin.Reader, value []byte)
 		if err := stored.ReadFrom(value); err != nil || stored.ProtocolType != "consumer" {
 			return err
 		}
-		members = lo.Associate(stored.Members, func(m kmsg.GroupMetadataValueMember) (string, []string) {
-			return m.MemberID, subscribedTopics(m.Subscription)
-		})
+		clear(members)
+		for _, m := range stored.Members {
+			members[m.MemberID] = subscribedTopics(m.Subscription)
+		}
 	}
 	l.members[group] = members
 	return key.Complete()

@@ -76,7 +76,7 @@ func (a *Admission) HasPlanned() bool { return len(a.rewinds.Planned) > 0 }
 
 // PlannedRewinds returns the planned rewinds, without Kafka's internal topics.
 func (a *Admission) PlannedRewinds() Offsets {
-	return lo.OmitBy(a.rewinds.Planned, func(topic string, _ map[int32]int64) bool { return textutil.IsInternal(topic) })
+	return lo.PickBy(a.rewinds.Planned, func(topic string, _ map[int32]int64) bool { return !textutil.IsInternal(topic) })
 }
 
 // IsDue reports whether a group has yet to get the planned rewinds. A group that was admitted has read new records

@@ -174,7 +174,7 @@ func (l *Ledger) reader(lost bool, truncatedAt int64) func(recordbatch.Batch) er
 					offset:      r.Offset,
 					time:        r.Timestamp,
 					leaderEpoch: b.Header.PartitionLeaderEpoch,
-					epochAtLoss: lo.Ternary(r.Offset >= truncatedAt, epochAtLoss, kafka.Value[int32]{}),
+					epochAtLoss: epochAtLoss,
 					lost:        lost,
 					compacted:   compacted,
 					afterLoss:   r.Offset >= truncatedAt,
@@ -224,7 +224,7 @@ type origin struct {
 	// leaderEpoch is the epoch of the coordinator's log. It is only an upper bound of the epoch in the coordinator's
 	// markers: with ZooKeeper, a coordinator keeps the epoch of its election for as long as it stays the leader.
 	leaderEpoch int32
-	// epochAtLoss is the leader epoch of the last record before the loss, if this record was written after it.
+	// epochAtLoss is the leader epoch of the last record before the loss. It is valid only with afterLoss.
 	epochAtLoss kafka.Value[int32]
 }
 
@@ -345,7 +345,7 @@ func (h *history) isSame(a *attempt, t Transaction) bool {
 		return h.createdIn == kafka.Known(a.first.leaderEpoch)
 	}
 
-	previous, found := lo.First(t.previous.markers)
+	previous, found := t.previous.newest()
 	return found && t.LeaderEpoch == previous.LeaderEpoch && a.first.leaderEpoch == previous.CoordinatorEpoch
 }
 
@@ -378,7 +378,7 @@ func (h *history) identify(t Transaction) []*attempt {
 
 	// Look for a previous marker even if t contains the first records of its producer epoch. An earlier attempt in the
 	// same epoch may have written a marker without any records.
-	marker, found := lo.First(t.previous.markers)
+	marker, found := t.previous.newest()
 	hasPredecessor := found && marker.ProducerEpoch == t.ProducerEpoch && !candidates[0].ownsEpoch
 	complete := h.isCompleteFor(t.ProducerEpoch)
 	switch {

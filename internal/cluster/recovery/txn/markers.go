@@ -81,6 +81,13 @@ type trail struct {
 	isAll   bool
 }
 
+func (t trail) newest() (_ Marker, found bool) {
+	if len(t.markers) == 0 {
+		return Marker{}, false
+	}
+	return t.markers[0], true
+}
+
 // series returns the newest markers that come from consecutive attempts of one producer epoch, and that have the same
 // leader and coordinator.
 func (t trail) series() []Marker {
@@ -170,7 +177,7 @@ func (t trail) writers(attempts []*attempt, isComplete bool) (indexes []int) {
 	}
 
 	// The newest markers may come from attempts that followed the last one that has survived.
-	if survivors := lo.DropRightWhile(attempts, func(a *attempt) bool { return a.first.afterLoss }); len(survivors) > 0 {
+	if survivors := lo.Reject(attempts, func(a *attempt, _ int) bool { return a.first.afterLoss }); len(survivors) > 0 {
 		last := survivors[len(survivors)-1]
 		for lost := 1; lost <= len(series) && !last.endsAfter(series[lost-1]); lost++ {
 			if mayHaveWrittenSeries(survivors, series[lost:]) {
@@ -215,7 +222,8 @@ func (a *attempt) earliestMarker() int64 { return cmp.Or(a.decided, a.start) }
 
 // endsAfter reports whether the attempt has certainly written its markers after the given one.
 func (a *attempt) endsAfter(marker Marker) bool {
-	isFromLostCoordinator := a.first.epochAtLoss.Known && marker.CoordinatorEpoch <= a.first.epochAtLoss.Value
+	lost := a.first.epochAtLoss
+	isFromLostCoordinator := a.first.afterLoss && lost.Known && marker.CoordinatorEpoch <= lost.Value
 	return isFromLostCoordinator || a.earliestMarker() > marker.Time+maxSkewMs
 }
 
