@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/errkind"
 	"observer-patch/test/framework/hosttest"
 )
@@ -94,5 +95,25 @@ func TestBuildChecksTheJavaVersion(t *testing.T) {
 				require.Len(t, r.Images[0].Warnings, test.warnings)
 			}
 		})
+	}
+}
+
+func TestBuildChecksTheArchitectureOfPrograms(t *testing.T) {
+	outcomes := map[elf.Machine]errkind.Kind{elf.EM_AARCH64: errkind.Of(nil), elf.EM_X86_64: errkind.Refused}
+	for _, program := range []string{"usr/bin/java", "bin/sh"} {
+		for machine, want := range outcomes {
+			files := append(stockFiles(t, "libs"),
+				file{name: program, link: "/opt/program"},
+				file{name: "opt/program", content: []byte(hosttest.SharedObject(machine))})
+			base := &image.Base{}
+			base.Images = append(base.Images, newBaseImage(t, "linux/arm64", files))
+
+			_, err := makeImage(t, base, newBundle(t))
+
+			require.Equal(t, want, errkind.Of(err), "%s for %s: %v", program, machine, err)
+			if err != nil {
+				require.ErrorContains(t, err, "/opt/program")
+			}
+		}
 	}
 }

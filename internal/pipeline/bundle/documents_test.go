@@ -162,6 +162,11 @@ func TestSBOMComponents(t *testing.T) {
 	assert.Equal(t, cdx.SpecVersion1_6, bom.SpecVersion)
 	assert.Regexp(t, `^urn:uuid:[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`, bom.SerialNumber)
 	require.Len(t, *bom.Components, 2)
+	assert.NotEmpty(t, bom.Metadata.Timestamp)
+	for _, component := range *bom.Components {
+		assert.NotEmpty(t, component.Supplier.Name)
+		assert.Contains(t, *(*bom.Dependencies)[0].Dependencies, component.BOMRef)
+	}
 	tests := []struct {
 		name    string
 		ref     string

@@ -62,10 +62,14 @@ func StockJars() map[string]Contents {
 // Changed returns the patched jars by file name. Each has one class replaced and one added; core also has one
 // removed.
 func Changed(generation, hooks string) map[string]Contents {
+	return changedBy("full", generation, hooks)
+}
+
+func changedBy(profile, generation, hooks string) map[string]Contents {
 	out := StockJars()
 	delete(out, Clients)
-	properties := fmt.Sprintf("# changed\ngeneration=%s\nprofile=full\nmode=kraft\nrelease=4.1.0\nscala=2.13\nhooks=ids\n"+
-		"hooks.sha256=%s\nartifacts=kafka,kafka-metadata\n", generation, sum([]byte(hooks)))
+	properties := fmt.Sprintf("# changed\ngeneration=%s\nprofile=%s\nmode=kraft\nrelease=4.1.0\nscala=2.13\nhooks=ids\n"+
+		"hooks.sha256=%s\nartifacts=kafka,kafka-metadata\n", generation, profile, sum([]byte(hooks)))
 	for _, c := range out {
 		c[bundle.PropertiesEntry] = properties
 	}
@@ -148,6 +152,13 @@ func Stock(dir string) (host.Stock, error) {
 // MakeBundle creates a bundle in dir that can be installed into a home from [MakeHome]. It includes the verification
 // result, proof.json, only if proven is set.
 func MakeBundle(dir, generation, hooks string, proven bool) error {
+	return makeBundle(dir, "full", generation, hooks, proven)
+}
+
+// MakeMinimalBundle is like [MakeBundle], for the minimal profile.
+func MakeMinimalBundle(dir string) error { return makeBundle(dir, "minimal", "1", "minimal", true) }
+
+func makeBundle(dir, profile, generation, hooks string, proven bool) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -162,12 +173,12 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 	statement := bundle.Statement{Type: "https://in-toto.io/Statement/v1", PredicateType: "https://slsa.dev/provenance/v1"}
 	definition := &statement.Predicate.BuildDefinition
 	definition.BuildType = "urn:observer-patch:build:overlay:1"
-	definition.External = bundle.External{Release: "4.1.0", Mode: "kraft", Scala: "2.13", Profile: "full", Proof: "proven"}
+	definition.External = bundle.External{Release: "4.1.0", Mode: "kraft", Scala: "2.13", Profile: profile, Proof: "proven"}
 	definition.Internal.HooksSHA256 = sum(files[bundle.DiffFile])
 	var proofFile struct {
 		Modules []module `json:"modules"`
 	}
-	changed := Changed(generation, hooks)
+	changed := changedBy(profile, generation, hooks)
 	for _, name := range []string{Metadata, Core} {
 		path := filepath.Join(dir, name)
 		if err := WriteJar(path, stock[name], packed); err != nil {
