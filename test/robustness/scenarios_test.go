@@ -20,7 +20,7 @@ func TestLab(t *testing.T) {
 	out := t.TempDir()
 	env := clitest.Env(t.Output(), t.Output())
 
-	args := []string{"run", "S1", "--version", framework.Version, "--dist", dist, "--out", out}
+	args := []string{"run", "S1", "--version", framework.Version, "--profile", "full", "--dist", dist, "--out", out}
 	require.Zero(t, labcmd.Run(t.Context(), env, args))
 
 	runs, err := evidence.Load(out)

@@ -61,7 +61,7 @@ func newProject(t *testing.T) *project {
 	require.NoError(t, crane.Push(p.stock, p.base))
 
 	t.Chdir(t.TempDir())
-	const text = "kafka: %s\ngradle: false\nimage: {base: %q, push: %q}\n"
+	const text = "kafka: %s\nprofile: full\ngradle: false\nimage: {base: %q, push: %q}\n"
 	require.NoError(t, os.WriteFile(recipe.DefaultFile, fmt.Appendf(nil, text, framework.Version, p.base, p.image), 0o644))
 	framework.Exec(t, "ssh-keygen", "-t", "ecdsa", "-N", "", "-f", "key")
 

@@ -20,6 +20,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/recipe"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/registrytest"
@@ -34,7 +35,7 @@ func TestFirstReleaseOnLinux61(t *testing.T) {
 	image := h.writeRecipe()
 
 	h.mustRun(guideCommands(t, "The first release"))
-	h.requireBundle("dist/observer-patch", "9.2.1", framework.Bundle(t, "4.1.0"))
+	h.requireBundle("dist/observer-patch", "9.2.1", framework.BundleWith(t, "4.1.0", versions.Minimal))
 	h.requirePublished(image)
 }
 

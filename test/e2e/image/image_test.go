@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/registrytest"
 	"observer-patch/test/framework/tier"
@@ -165,8 +166,12 @@ func runDocExample(t *testing.T, registry, page, section string) string {
 	require.True(t, ok, section)
 
 	dir := t.TempDir()
-	bundle := framework.Bundle(t, framework.Version)
-	require.NoError(t, os.CopyFS(filepath.Join(dir, "dist", filepath.Base(bundle)), os.DirFS(bundle)))
+	for _, profile := range versions.Profiles {
+		if strings.Contains(example, "-"+string(profile)) {
+			bundle := framework.BundleWith(t, framework.Version, profile)
+			require.NoError(t, os.CopyFS(filepath.Join(dir, "dist", filepath.Base(bundle)), os.DirFS(bundle)))
+		}
+	}
 	here := strings.NewReplacer("docker.io/", registry+"/", "quay.io/", registry+"/", "registry.example/", registry+"/",
 		"4.1.0", framework.Version, "4.3.1", framework.Version, "linux/amd64", "linux/"+runtime.GOARCH,
 		"observer-patch apply --no-gradle", "true") // the test has already built the jars

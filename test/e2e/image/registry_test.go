@@ -47,7 +47,7 @@ func TestRegistryInterop(t *testing.T) {
 		require.NoError(t, os.WriteFile(key+".pem", []byte(public), 0o600))
 	}
 
-	const recipe = "kafka: %s\ngradle: false\nimage: {base: ./base, push: %q}\n"
+	const recipe = "kafka: %s\nprofile: full\ngradle: false\nimage: {base: ./base, push: %q}\n"
 	require.NoError(t, os.WriteFile("observer-patch.yaml", fmt.Appendf(nil, recipe, version, repo+":1"), 0o644))
 	require.NoError(t, os.CopyFS("dist/observer-patch", os.DirFS(b.Dir))) // avoids compiling again
 

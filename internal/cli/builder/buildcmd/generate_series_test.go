@@ -57,7 +57,7 @@ func TestSeriesEqualsTheDiff(t *testing.T) {
 	})
 	t.Run("on top of an extra patch", func(t *testing.T) {
 		fix := clitest.TempFile(t, "fix.diff", insertIntoPartition("    require(true)").Diff(t, "4.1.0"))
-		repository := assertSeriesEqualsDiff(t, "4.1.0", "--with-patch", fix)
+		repository := assertSeriesEqualsDiff(t, "4.1.0", "--profile", "full", "--with-patch", fix)
 
 		first := strings.Fields(runGit(t, repository, "rev-list", "--reverse", "4.1.0..HEAD"))[0]
 		assert.Equal(t, "1\t0\t"+partitionFile, runGit(t, repository, "diff", "--numstat", "4.1.0", first))

@@ -24,7 +24,8 @@ func TestGenerateEachTarget(t *testing.T) {
 	t.Parallel()
 	versions := tier.Choose("", "3.9.2", "all")
 	out := t.TempDir()
-	clitest.MustRun(t, "generate", "--version", versions, "--mode", "all", "--scala", "all", "--out", out)
+	clitest.MustRun(t, "generate", "--version", versions, "--mode", "all", "--scala", "all", "--profile", "full",
+		"--out", out)
 	for _, target := range maventest.Targets(t, versions) {
 		assert.Contains(t, clitest.ReadFile(t, out, target.String()+".diff"), "\n+++ b/"+partitionFile+"\n")
 	}
@@ -55,7 +56,7 @@ func TestSourceOriginsAgree(t *testing.T) {
 
 	generate := func(flags ...string) string {
 		file := filepath.Join(t.TempDir(), "generated.diff")
-		clitest.MustRun(t, append([]string{"generate", version, "--out", file}, flags...)...)
+		clitest.MustRun(t, append([]string{"generate", version, "--profile", "full", "--out", file}, flags...)...)
 		return clitest.ReadFile(t, file)
 	}
 	fromMaven := generate()
@@ -67,7 +68,7 @@ func TestSourceOriginsAgree(t *testing.T) {
 
 	patchedTree := func(flags ...string) map[string]string {
 		out := t.TempDir()
-		clitest.MustRun(t, append([]string{"apply", version, "--no-build", "--out", out}, flags...)...)
+		clitest.MustRun(t, append([]string{"apply", version, "--profile", "full", "--no-build", "--out", out}, flags...)...)
 		return clitest.Contents(t, filepath.Join(out, "source"))
 	}
 	assert.Equal(t, patchedTree("--source", "maven", "-o", "json"), patchedTree("--git-url", url, "--data", data))

@@ -28,7 +28,7 @@ func TestGuideToDeploying(t *testing.T) {
 	t.Chdir(dir)
 
 	require.NoError(t, hosttest.MakeHome("kafka"))
-	require.NoError(t, hosttest.MakeBundle(filepath.Join(dir, "dist", "4.1.0-kraft-minimal"), "1", "full", true))
+	require.NoError(t, hosttest.MakeMinimalBundle(filepath.Join(dir, "dist", "4.1.0-kraft-minimal")))
 	require.NoError(t, exec.CommandContext(t.Context(), "tar", "-czf", "kafka_2.13-4.1.0.tgz", "kafka").Run())
 	require.NoError(t, writeFixtureLock("stock"))
 	writeBaseImage("my-kafka.tar", func(err error) { require.NoError(t, err) })

@@ -145,6 +145,7 @@ func TestRepairAnAnchor(t *testing.T) {
 			})
 			generate := func(version string, flags ...string) string {
 				file := filepath.Join(t.TempDir(), "patch.diff")
+				flags = append(flags, "--profile", "full")
 				clitest.MustRun(t, append([]string{"--data", data, "generate", version, "--out", file}, flags...)...)
 				return clitest.ReadFile(t, file)
 			}
@@ -167,7 +168,8 @@ func TestRepairAnAnchor(t *testing.T) {
 			assert.Contains(t, clitest.ReadFile(t, tree, managerFile), "countObservers()")
 			assert.NoDirExists(t, filepath.Join(tree, "core/src/main/resources"),
 				"a partly patched tree must not contain the resources that identify the patch")
-			assert.Equal(t, exit.Refused, clitest.Run(t, "--data", data, "apply", "--no-gradle", "4.1.0", "--dir", tree).Code)
+			again := clitest.Run(t, "--data", data, "apply", "--no-gradle", "4.1.0", "--profile", "full", "--dir", tree)
+			assert.Equal(t, exit.Refused, again.Code)
 			assert.Equal(t, exit.Refused, run("anchors", "import", "4.1.0", "--from", tree).Code)
 
 			test.resolve(t, tree)
@@ -298,8 +300,8 @@ func TestHooksInOtherModules(t *testing.T) {
 	tier.Shard(t, "sentinel")
 	data := importHooksOfOtherModules(t, true)
 	out := t.TempDir()
-	clitest.MustRun(t, "--data", data, "apply", "4.1.0", "--source", "maven", "--out", out)
-	dir := filepath.Join(out, "4.1.0-kraft-minimal")
+	clitest.MustRun(t, "--data", data, "apply", "4.1.0", "--profile", "full", "--source", "maven", "--out", out)
+	dir := filepath.Join(out, "4.1.0-kraft-full")
 	assert.Contains(t, clitest.ReadFile(t, dir, bundle.ProofFile), "kafka/server/CoreTally.class")
 
 	home := stockHome(t)

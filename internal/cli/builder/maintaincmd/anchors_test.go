@@ -32,7 +32,8 @@ const (
 func patchedTree(t *testing.T, data, version string) string {
 	t.Helper()
 	out := t.TempDir()
-	clitest.MustRun(t, "--data", data, "apply", version, "--no-build", "--source", "maven", "--out", out)
+	clitest.MustRun(t, "--data", data, "apply", version, "--profile", "full", "--no-build", "--source", "maven",
+		"--out", out)
 	return filepath.Join(out, "source")
 }
 

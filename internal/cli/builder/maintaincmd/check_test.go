@@ -35,7 +35,7 @@ func TestCheckEachTarget(t *testing.T) {
 	}
 
 	targets := maventest.Targets(t, versions)
-	assert.Len(t, checked, len(targets))
+	assert.Len(t, checked, len(targets)*2, "both profiles")
 	for _, target := range targets {
 		assert.Contains(t, checked, target.String())
 	}
@@ -54,7 +54,7 @@ func TestCheckExtraPatch(t *testing.T) {
 	assert.Equal(t, exit.Drift, result.Code)
 	assert.Contains(t, result.Stderr, "3.9.2-both-minimal: fix.diff: the patch does not match the sources")
 	assert.Contains(t, result.Stdout, "✓ 4.1.0-kraft-minimal")
-	assert.Contains(t, result.Stdout, "The patch applies to 1 of 2 targets.")
+	assert.Contains(t, result.Stdout, "The patch applies to 2 of 4 targets.")
 }
 
 func TestCheckWarnsOfTreeOfAnotherRelease(t *testing.T) {

@@ -59,12 +59,12 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	data := dataWithJavaHooks(t)
 	out := t.TempDir()
 	lockFile := filepath.Join(data, "outputs.lock")
-	clitest.MustRun(t, "apply", "--no-gradle", "4.1.0", "--data", data, "--out", out,
+	clitest.MustRun(t, "apply", "--no-gradle", "4.1.0", "--profile", "full", "--data", data, "--out", out,
 		"--update-outputs-lock", lockFile)
 	lock, err := bundle.ReadOutputs(os.DirFS(data))
 	require.NoError(t, err)
 	// Without the Scala changes, this build patches only one jar. Entries for the complete patch list two jars.
-	locked := lock.Targets["4.1.0-kraft-minimal"]
+	locked := lock.Targets["4.1.0-kraft-full"]
 	built, found := lo.Find(locked, func(l bundle.LockedOutput) bool { return len(l.Jars) == 1 })
 	require.True(t, found)
 	for name := range built.Jars {
@@ -84,7 +84,7 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	assert.Equal(t, sentinel.IntegrityFailed, outputs.Status)
 	assert.Contains(t, outputs.Detail, "the same diff produced jars that differ")
 
-	relock := clitest.Run(t, "apply", "--no-gradle", "4.1.0", "--data", data, "--out", out,
+	relock := clitest.Run(t, "apply", "--no-gradle", "4.1.0", "--profile", "full", "--data", data, "--out", out,
 		"--update-outputs-lock", lockFile)
 	assert.Equal(t, exit.Integrity, relock.Code, "relocking one target must not hide the difference")
 }
