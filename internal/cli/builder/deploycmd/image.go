@@ -40,8 +40,7 @@ No container engine is needed. SOURCE_DATE_EPOCH sets the creation time.
 For a signed image, use 'observer-patch release'. For details, see 'observer-patch help image.md'.`,
 		Example: `  observer-patch image dist/4.1.0-kraft-minimal --base docker.io/apache/kafka:4.1.0 ` +
 			`--push registry.example/kafka:4.1.0-observer
-  observer-patch image dist/4.1.0-kraft-minimal --base docker.io/apache/kafka:4.1.0 \
-    --platform linux/arm64 --out kafka.tar`,
+  observer-patch image dist/4.1.0-kraft-minimal --base apache/kafka:4.1.0 --platform linux/arm64 --out kafka.tar`,
 		Args: cli.ExactlyOneArg("a bundle"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.validate(); err != nil {

@@ -69,8 +69,7 @@ to DIR/libs/.observer-patch. Restart the broker to load the new jars.
 The command refuses a bundle that is corrupt or was built for other jars. To detect tampering as well, use
 --signer.`,
 		Example: `  observer-patch install dist/4.1.0-kraft-minimal --kafka-home /opt/kafka --dry-run
-  observer-patch install dist/4.1.0-kraft-minimal --kafka-home /opt/kafka \
-    --signer ci@example.org --allowed-signers signers`,
+  observer-patch install dist/4.1.0-kraft-minimal --kafka-home /opt/kafka --signer ci --allowed-signers signers`,
 		Args: cli.ExactlyOneArg("a bundle"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := errors.Join(flags.validate(env), signature.Validate()); err != nil {
