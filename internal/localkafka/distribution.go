@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
@@ -109,7 +110,8 @@ func overlay(stock []string, bundle string) ([]string, error) {
 				replaced++
 			}
 		}
-		if replaced != 1 {
+		// A backport may add a jar that brokers do not load, such as that of Kafka Streams.
+		if replaced > 1 || replaced == 0 && strings.HasPrefix(filepath.Base(jar), "kafka_2.") {
 			return nil, fmt.Errorf("%s replaces %d of the published jars, expected 1", filepath.Base(jar), replaced)
 		}
 	}

@@ -79,6 +79,10 @@ func (i Image) open(ctx context.Context, temp, cluster string) (_ *runtime, err 
 		return nil, err
 	}
 	architecture, mode, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
+	if !i.accepts(architecture) { // an engine only warns if a registry has no image for the platform
+		return nil, errkind.Refused.Errorf("%s is for %s, and not for %s; build the image for that platform",
+			i.Reference, architecture, i.Platform)
+	}
 	r := &runtime{container: c, mode: versions.Mode(mode), isEmulated: architecture != goruntime.GOARCH}
 
 	libs, err := c.start(ctx, reference, architecture, cluster)
@@ -102,6 +106,15 @@ func (i Image) open(ctx context.Context, temp, cluster string) (_ *runtime, err 
 	return r, nil
 }
 
+// accepts reports whether an image of the given architecture is for [Image.Platform].
+func (i Image) accepts(architecture string) bool {
+	if i.Platform == "" {
+		return true
+	}
+	wanted, err := image.ParsePlatforms(i.Platform)
+	return err == nil && len(wanted) == 1 && wanted[0].Architecture == architecture
+}
+
 func (i Image) findEngine() (string, error) {
 	candidates := []string{"podman", "docker"}
 	if i.Engine != "" {
@@ -123,14 +136,15 @@ func (i Image) provide(ctx context.Context, c *container, temp string) (string, 
 			"--engine: %w", err)
 	}
 	if _, err := os.Stat(i.Reference); err != nil {
-		if _, err := c.run(ctx, "image", "inspect", i.Reference); err == nil && i.Platform == "" {
+		local, err := c.run(ctx, "image", "inspect", "--format", "{{.Architecture}}", i.Reference)
+		if err == nil && i.accepts(strings.TrimSpace(string(local))) {
 			return i.Reference, nil
 		}
 		pull := []string{"pull", "--quiet", i.Reference}
 		if i.Platform != "" {
 			pull = slices.Insert(pull, 1, "--platform", i.Platform)
 		}
-		_, err := c.run(ctx, pull...)
+		_, err = c.run(ctx, pull...)
 		return i.Reference, err
 	}
 
@@ -180,6 +194,8 @@ func (c *container) start(ctx context.Context, reference, architecture, cluster 
 		return "", err
 	}
 
+	stop := context.AfterFunc(ctx, func() { _ = c.client.Process.Signal(syscall.SIGTERM) }) // the engine may hang
+	defer stop()
 	line, err := bufio.NewReader(output).ReadString('\n')
 	if err != nil {
 		return "", fmt.Errorf("the container does not start: %w: %s", c.client.Wait(), bytes.TrimSpace(stderr.Bytes()))

@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/localkafka/traffic"
 	"observer-patch/internal/upstream/versions"
@@ -65,7 +66,12 @@ type Result struct {
 // Run starts the cluster, and calls passed after each check. It stops all processes before it returns. If a check
 // fails, the error gives the cause and the path of a log. Otherwise, and if ctx is canceled, no file remains.
 func Run(ctx context.Context, artifact Artifact, passed func(Result)) (_ Result, err error) {
-	dir, err := os.MkdirTemp("", "observer-patch-smoke-")
+	// The nodes run in other directories, and Kafka's scripts split paths at spaces.
+	temp, err := filepath.Abs(os.TempDir())
+	if err != nil || strings.ContainsAny(temp, " \t\n") {
+		return Result{}, errkind.Invalid.Errorf("cannot use %q; set TMPDIR to an absolute path without spaces", os.TempDir())
+	}
+	dir, err := os.MkdirTemp(temp, "observer-patch-smoke-")
 	if err != nil {
 		return Result{}, err
 	}
