@@ -3,8 +3,6 @@ package recovery
 import (
 	"slices"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -39,11 +37,10 @@ func (r *Run) NextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 		return due
 	}
 
-	// If a partition has a live replica but no leader, do not advise starting the old brokers, because they would lead the
-	// partition again, perhaps with empty disks. Advise 'status', which helps the operator choose between restarting the
-	// old brokers and electing the live replica.
+	// If a partition has no leader, do not advise starting the old brokers. One of them would lead it again, perhaps with
+	// an empty disk, and the other replicas would follow. Advise 'status', which helps the operator choose.
 	for p := range health.Partitions(r.Snapshot) {
-		if !p.HasLeader() && !lo.EveryBy(p.Replicas, p.IsOffline) {
+		if !p.HasLeader() && len(p.Replicas) > 1 {
 			return []advice.Step{{Kind: advice.Status}}
 		}
 	}

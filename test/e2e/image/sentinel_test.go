@@ -53,6 +53,7 @@ func TestSentinelStartsPublishedTarball(t *testing.T) {
 func sentinelDownloads(t *testing.T, kind, tool string) (string, error) {
 	t.Helper()
 	script := framework.RepositoryPath(t, "ci/sentinel-downloads")
+	t.Setenv("REPORT", t.TempDir())
 	bundle := framework.BundleWith(t, framework.Version, versions.Minimal)
 	out, err := exec.CommandContext(t.Context(), script, kind, tool, bundle, framework.Version).CombinedOutput()
 	return string(out), err
