@@ -173,7 +173,9 @@ func makeBundle(dir, profile, generation, hooks string, proven bool) error {
 	statement := bundle.Statement{Type: "https://in-toto.io/Statement/v1", PredicateType: "https://slsa.dev/provenance/v1"}
 	definition := &statement.Predicate.BuildDefinition
 	definition.BuildType = "urn:observer-patch:build:overlay:1"
-	definition.External = bundle.External{Release: "4.1.0", Mode: "kraft", Scala: "2.13", Profile: profile, Proof: "proven"}
+	definition.External = bundle.External{
+		Release: "4.1.0", Mode: "kraft", Scala: "2.13", Profile: profile, Proof: "proven",
+	}
 	definition.Internal.HooksSHA256 = sum(files[bundle.DiffFile])
 	var proofFile struct {
 		Modules []module `json:"modules"`
