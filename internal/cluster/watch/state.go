@@ -168,7 +168,8 @@ func (st state) reconcile(s *kafka.Snapshot, d *distribution, now time.Time) (_ 
 	}
 
 	var adopted bool
-	if st.File, adopted = st.File.reconcile(s, now); adopted {
+	st.File, adopted = st.File.reconcile(s, now)
+	if adopted {
 		st.Unconfirmed = nil
 		d.due = "an operator has changed the list" // nothing shows whether the change has reached the controllers
 	}

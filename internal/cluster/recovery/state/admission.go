@@ -210,7 +210,8 @@ func (a *Admission) Postpone(done []string) {
 // NoticeExpiry makes the remaining rewinds late if the hold has lapsed since the previous call, even briefly, while
 // repairs depended on it. It reports whether that has happened.
 func (a *Admission) NoticeExpiry() (expired bool) {
-	if expired = a.hold.takeLapse() && a.HasPlanned(); expired {
+	expired = a.hold.takeLapse() && a.HasPlanned()
+	if expired {
 		a.postponeRest()
 	}
 	return expired
