@@ -24,16 +24,15 @@ const (
 )
 
 var exactlyOnce = Experiment{
-	Name:      "exactly-once",
-	Title:     "Transactions on a leader and an observer",
-	isMinimal: true,
-	run:       runExactlyOnce,
-	evaluate:  evaluateExactlyOnce,
-	method: `The topic and the transaction log have two full replicas and two observers. A
+	Name:     "exactly-once",
+	Title:    "Transactions on a leader and an observer",
+	run:      runExactlyOnce,
+	evaluate: evaluateExactlyOnce,
+	method: `The topic and the transaction log have two full replicas and two observers, with automatic promotion. A
 producer commits two transactions and aborts the third, repeatedly. For the failover, both full replicas get kill -9 in
-turn while it runs, and an observer is promoted after each. One former observer then leads, and the other follows. The
-log digest covers all bytes of the segment files, and hence each batch's CRC, producer ID and epoch, and each marker.
-The view digest covers the offsets and records that a read_committed consumer gets from that broker.`,
+turn while it runs, so that one former observer leads and the other follows. The log digest covers all bytes of the
+segment files, and hence each batch's CRC, producer ID and epoch, and each marker. The view digest covers the offsets
+and records that a read_committed consumer gets from that broker.`,
 }
 
 func runExactlyOnce(s *session) {
@@ -41,9 +40,7 @@ func runExactlyOnce(s *session) {
 		Brokers:     4,
 		Controllers: 1,
 		Properties:  map[string]string{"transaction.state.log.replication.factor": "4"},
-	})
-	observers := []int32{3, 4}
-	s.listObservers(c, observers...)
+	}, "observer.broker.ids=3,4", "observer.count=2", "observer.promotion=under-min-isr")
 	check(c.CreateTopic(s.ctx, ledger, [][]int32{{1, 2, 3, 4}}))
 	rec := must(history.NewRecorder(filepath.Join(s.dir, "events.jsonl.zst")))
 	defer rec.Close()
@@ -64,8 +61,6 @@ func runExactlyOnce(s *session) {
 		progress()
 		for _, id := range victims {
 			check(c.Node(id).Kill())
-			observers = observers[1:]
-			s.listObservers(c, observers...)
 			progress()
 		}
 		check(producer.Stop())
