@@ -26,7 +26,7 @@ type Summary struct {
 	Hanging int `json:"hanging"`
 	// Writable counts the partitions that are known to accept writes with acks=all.
 	Writable int `json:"writable"`
-	// AtMinISR counts those of them that stop accepting writes if one more member of their ISR fails.
+	// AtMinISR counts the partitions that stop accepting writes if one more member of their ISR fails.
 	AtMinISR int `json:"atMinIsr"`
 	// UnderReplicated counts the partitions with a full replica outside the ISR.
 	UnderReplicated int         `json:"underReplicated"`

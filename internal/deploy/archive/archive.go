@@ -50,7 +50,7 @@ type Spec struct {
 	SHA512 string
 	// Tool is the observer-patch version recorded in the provenance.
 	Tool string
-	// Created is the time of the SBOM. If it is zero, that of the bundle applies.
+	// Created is the time of the SBOM. If it is zero, the bundle's time is used.
 	Created time.Time
 	libs.Options
 }

@@ -277,7 +277,7 @@ func (pl *planner) chooseWarnings() {
 const previewTimeout = 2 * time.Second
 
 // previewGroups predicts the repair of the groups. Most coordinators are offline, so it has to read their logs. Except
-// in a dry run, it gives up after previewTimeout.
+// in a dry run, it stops after previewTimeout.
 func (pl *planner) previewGroups(ctx context.Context) (preview GroupsPreview) {
 	if !pl.DryRun {
 		var cancel context.CancelFunc

@@ -156,7 +156,7 @@ type Member struct {
 	instanceID *string
 	// client is its client ID and address, which stay the same when it rejoins.
 	client string
-	// topics is its subscription. Kafka does not reveal that of a classic group during a rebalance.
+	// topics is its subscription. Kafka hides it while a classic group is rebalancing.
 	topics []string
 }
 
