@@ -92,8 +92,7 @@ func (c *Cluster) describeConfigs(to route, req *kmsg.DescribeConfigsRequest) km
 			if !strings.HasPrefix(entry.Name, "observer.") {
 				continue
 			}
-			isLayout := strings.HasPrefix(entry.Name, "observer.note.layout.")
-			needsFullPatch := slices.Contains(c.spec.Minimal, to.broker) && !isLayout
+			needsFullPatch := slices.Contains(c.spec.Minimal, to.broker) && !isMinimalKey(entry.Name)
 			if !isDefinedKey(entry.Name) || needsFullPatch || slices.Contains(c.spec.Stock, to.broker) {
 				out.Configs[i].Value = nil
 			}
@@ -178,6 +177,9 @@ func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsReques
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for _, r := range req.Resources {
 		layers, err := c.configLayers(to, r.ResourceType, r.ResourceName)
+		if err == nil && len(c.spec.Minimal) > 0 && slices.ContainsFunc(r.Configs, needsFullProfile) {
+			err = kerr.InvalidConfig
+		}
 		if err == nil { // try a copy first, so that a rejected change has no effect
 			err = alterResource(maps.Clone(layers[0].values), r)
 		}
@@ -252,6 +254,16 @@ func isDefinedKey(key string) bool {
 		return slices.ContainsFunc(settingNames, func(setting string) bool { return strings.HasSuffix(rest, "."+setting) })
 	}
 	return name == "saved.max.bytes" || slices.Contains(settingNames, name)
+}
+
+// isMinimalKey reports whether the minimal profile defines an observer.* key.
+func isMinimalKey(key string) bool {
+	return key == "observer.broker.ids" || key == "observer.promotion" || strings.HasPrefix(key, "observer.note.")
+}
+
+func needsFullProfile(op kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+	return op.Op != kmsg.IncrementalAlterConfigOpDelete && strings.HasPrefix(op.Name, "observer.") &&
+		!isMinimalKey(op.Name)
 }
 
 // maxConfigValue is the length of the longest string in a metadata record.

@@ -60,9 +60,8 @@ type Spec struct {
 	// ObserverFile is the first content of observer.ids on every node; see [Cluster.WriteObserverFile].
 	ObserverFile []int32
 	// Minimal lists the brokers that run the minimal profile of the patch, and Stock those without the patch. Both hide
-	// the values of observer.* keys. The former show only the layout, their profile and their file, and the latter
-	// nothing. If all brokers are minimal, the observer list comes only from the files. In all other respects, they behave
-	// as with the full patch.
+	// the values of the observer.* keys that they do not define. If any broker is minimal, the keys of the full profile
+	// cannot be set. If all are, those keys also have no effect.
 	Minimal, Stock []int32
 	// SkipsMarkers makes coordinators treat a partition without a leader as deleted, and end a transaction without
 	// writing its marker there. Kafka 4.3 does that.
@@ -99,6 +98,9 @@ type sharedState struct {
 	brokers []*node // by id
 	cuts    map[link]bool
 	quorate bool // there was a quorum after the last change
+
+	// lastValid maps an observer setting with an invalid value to the value that running nodes keep, or to nil.
+	lastValid map[string]*string
 
 	hook        Hook
 	afterChange func()

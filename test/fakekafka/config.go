@@ -49,9 +49,10 @@ var brokerDefaults = map[string]string{
 	"transaction.state.log.replication.factor": "3",
 }
 
-// SetDefault sets a cluster default, such as observer.broker.ids.
+// SetDefault sets a cluster default, such as observer.broker.ids. Like a stock controller, it accepts any value.
 func (c *Cluster) SetDefault(key, value string) {
 	defer c.lock()()
+	c.lastValid = lo.Assign(c.lastValid, map[string]*string{key: c.appliedSetting(key)})
 	c.defaults[key] = value
 	c.applyConfigs()
 }
@@ -126,7 +127,7 @@ func (c *Cluster) resolveSettings(t *topic) {
 
 	override := "observer.topic." + t.name + "."
 	setting := func(name, unset string) string {
-		return cmp.Or(c.defaults[override+name], c.defaults["observer."+name], unset)
+		return *cmp.Or(c.appliedSetting(override+name), c.appliedSetting("observer."+name), &unset)
 	}
 	t.promotion = setting("promotion", "none")
 	t.hasLagLimit = setting("max.lag.ms", "-1") != "-1"
@@ -146,25 +147,33 @@ func (c *Cluster) resolveSettings(t *topic) {
 			t.observerList, t.configured = lo.Union(t.observerList, file), true
 		}
 	}
-	if len(c.spec.Minimal) == len(c.spec.Racks) {
-		return
-	}
 	for _, scope := range []string{"observer.", override} {
-		ids, hasIDs := c.defaults[scope+"broker.ids"]
-		racks, hasRacks := c.defaults[scope+"racks"]
-		if !hasIDs && !hasRacks {
+		ids, racks := c.appliedSetting(scope+"broker.ids"), c.appliedSetting(scope+"racks")
+		if ids == nil && racks == nil {
 			continue
 		}
 		t.observerList = nil
 		t.configured = true
-		t.byRack = len(splitList(racks)) > 0
+		t.byRack = len(splitList(lo.FromPtr(racks))) > 0
 		for _, b := range c.brokers {
-			inRack := !b.unregistered && slices.Contains(splitList(racks), b.rack)
-			if inRack || slices.Contains(splitList(ids), strconv.Itoa(int(b.id))) {
+			inRack := !b.unregistered && slices.Contains(splitList(lo.FromPtr(racks)), b.rack)
+			if inRack || slices.Contains(splitList(lo.FromPtr(ids)), strconv.Itoa(int(b.id))) {
 				t.observerList = append(t.observerList, b.id)
 			}
 		}
 	}
+}
+
+// appliedSetting returns the value of an observer setting that the nodes use, or nil.
+func (c *Cluster) appliedSetting(key string) *string {
+	value, stored := c.defaults[key]
+	switch {
+	case !stored || len(c.spec.Minimal) == len(c.spec.Racks) && !isMinimalKey(key):
+		return nil
+	case !observerSetting.MatchString(key + "=" + value):
+		return c.lastValid[key]
+	}
+	return &value
 }
 
 // fullReplicasOrAll returns the replicas that are not on the observer list. If all replicas are on the list, it returns

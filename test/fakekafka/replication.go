@@ -201,8 +201,12 @@ func (c *Cluster) proposeISR(p *partition, observers []int32, promoteBelow int) 
 	return nil
 }
 
-// restoresRack reports whether the observer's rack has a full replica, but no member of the ISR.
+// restoresRack reports whether the observer's rack has a full replica, but no member of the ISR. Only the full profile
+// promotes an observer for that reason.
 func (c *Cluster) restoresRack(p *partition, observer int32) bool {
+	if slices.Contains(c.spec.Minimal, p.Leader) {
+		return false
+	}
 	rack := c.broker(observer).rack
 	inRack := func(id int32) bool { return rack != "" && !c.broker(id).unregistered && c.broker(id).rack == rack }
 	full := lo.Without(p.Replicas, slices.Concat(p.topic.observerList, p.Adding)...)

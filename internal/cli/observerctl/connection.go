@@ -3,6 +3,7 @@ package observerctl
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -119,6 +120,17 @@ func (c *changer) connectIf(
 			advice.Step{Kind: advice.Status})
 	}
 	return client, s, nil
+}
+
+// orRepairable relaxes a check of the patch for a command that can replace an invalid setting. The command must call
+// [operate.CheckRepair] with its updates.
+func orRepairable(checkPatch func(*kafka.Snapshot) error) func(*kafka.Snapshot) error {
+	return func(s *kafka.Snapshot) error {
+		if err := checkPatch(s); !errors.Is(err, operate.ErrAmbiguous) {
+			return err
+		}
+		return nil
+	}
 }
 
 // flags returns the connection flags to append to a suggested command, so that it reaches the same cluster.

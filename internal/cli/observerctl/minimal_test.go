@@ -34,15 +34,17 @@ const (
 // needAnyPatch lists the command lines that must refuse to run if a broker has stock jars.
 var needAnyPatch = []string{
 	"demote 3", "protect --all", "protect --all --dry-run", "drain 4", "drain 4 --cancel", "reassign move.json",
-	"reassign --cancel", "salvage forget layout",
+	"reassign --cancel", "salvage forget layout", "demote 3 --ignore-file", "policy", "policy on",
+	"policy reset --invalid",
 }
 
 // needFullPatch lists the command lines that must also refuse to run if a broker has only the minimal patch.
 var needFullPatch = []string{
-	"demote 4 --topic orders", "demote 3 --ignore-file", "policy", "policy on", "policy --lease 9s",
+	"demote 4 --topic orders", "policy on --topic orders", "policy on --rack d",
+	"policy on --max-lag 9s", "policy --lease 9s",
 	"policy reset --topic orders", "protect orders --count 0", "switchover --to d --all",
 	"failover --to d --fenced", "failover --to d --rehearse", "failover --elect-only --fenced",
-	"salvage", "salvage copy x orders --to orders", "salvage export", "salvage report", "salvage forget recovery",
+	"salvage", "salvage copy x orders --to orders", "salvage export", "salvage report",
 }
 
 func TestEveryClusterCommandIsTriedWithoutTheFullPatch(t *testing.T) {
@@ -81,23 +83,29 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 	stock := func(ids ...int32) fakekafka.Spec { return fakekafka.Spec{Stock: ids} }
 	minimal := func(ids ...int32) fakekafka.Spec { return fakekafka.Spec{Minimal: ids} }
 	tests := []struct {
-		name       string
-		spec       fakekafka.Spec
-		storesList bool
-		verdict    status.Severity
+		name string
+		spec fakekafka.Spec
+		// stored is a setting that gets the value 4.
+		stored  string
+		advice  []advice.Kind
+		verdict status.Severity
 	}{
 		{name: "minimal", spec: minimal(allBrokers...), verdict: status.OK},
-		{name: "downgraded", spec: minimal(allBrokers...), storesList: true, verdict: status.Degraded},
+		{
+			name: "downgraded", spec: minimal(allBrokers...), stored: "count",
+			verdict: status.Degraded, advice: []advice.Kind{advice.ResetInvalid},
+		},
+		{name: "both profiles read the stored list", spec: minimal(1), stored: "broker.ids", verdict: status.OK},
 		{name: "the observer is not upgraded", spec: minimal(4), verdict: status.OK},
-		{name: "the leader ignores the stored list", spec: minimal(1), storesList: true, verdict: status.Unknown},
+		{name: "the leader ignores a topic's list", spec: minimal(1), stored: "topic.x.broker.ids", verdict: status.Unknown},
 		{name: "stock jars", spec: stock(allBrokers...), verdict: status.Unknown},
-		{name: "stock jars on the leader", spec: stock(1), storesList: true, verdict: status.Degraded},
+		{name: "stock jars on the leader", spec: stock(1), stored: "broker.ids", verdict: status.Degraded},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			withFile(t, test.spec, func(c *incident) {
-				if test.storesList {
-					c.SetDefault("observer.broker.ids", "4")
+				if test.stored != "" {
+					c.SetDefault("observer."+test.stored, "4")
 				}
 				writeMove(c)
 				writeSavedFile(c)
@@ -133,7 +141,7 @@ func TestCommandsWithoutTheFullPatch(t *testing.T) {
 				assert.Equal(c.t, test.verdict, report.Verdict)
 				assert.Equal(c.t, isUsable, report.Protection.Protected == 1)
 				assert.Equal(c.t, isUsable, report.ObserverLag.MaxRecords.Known)
-				assert.Empty(c.t, report.Advice)
+				assert.ElementsMatch(c.t, test.advice, advisedKinds(report.Advice))
 
 				var lags []status.ReplicaLag
 				require.NoError(c.t, json.Unmarshal([]byte(c.run(exit.Done, "lag orders -o json")), &lags))
@@ -172,13 +180,70 @@ func TestAdviceWithTheMinimalProfile(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			withMinimal(t, allBrokers, func(c *incident) {
 				test.fault(c)
-				var advised kinds
-				for _, procedure := range c.status(exit.Failed).Advice {
-					advised = append(advised, lo.Map(procedure.Steps, func(s advice.Step, _ int) advice.Kind { return s.Kind })...)
-				}
-				assert.Equal(c.t, test.want, lo.Uniq(advised))
+				assert.Equal(c.t, test.want, advisedKinds(c.status(exit.Failed).Advice))
 			})
 		})
+	}
+}
+
+func advisedKinds(procedures []advice.Procedure) (kinds []advice.Kind) {
+	for _, procedure := range procedures {
+		for _, step := range procedure.Steps {
+			kinds = append(kinds, step.Kind)
+		}
+	}
+	return lo.Uniq(kinds)
+}
+
+func TestTheMinimalProfileNeedsNoFile(t *testing.T) {
+	for _, observer := range []string{"--observer 4", "--rack d"} {
+		withUntidyCluster(t, func(c console) {
+			for _, step := range []struct {
+				line, list string
+				inSync     bool
+			}{
+				{"protect --all " + observer, "4", false},
+				{"promote 4", "", true},
+				{"demote --rack d", "4", false},
+				{"policy always", "4", true},
+				{"policy on", "4", false},
+				{"policy off", "4", false},
+				{"drain 5", "4", false},
+				{"drain 4 --to 5", "4,5", false},
+			} {
+				c.run(exit.Done, step.line)
+				assert.Equal(t, step.list, c.Defaults()["observer.broker.ids"], step.line)
+				assert.Equal(t, step.inSync, slices.Contains(c.Partition("orders", 0).ISR, 4), step.line)
+			}
+
+			c.SetDefault("observer.count", "1") // left from the full profile
+			c.run(exit.Done, "policy reset --invalid")
+			c.status(exit.Done)
+		})
+	}
+}
+
+func TestAnInvalidListOrPolicyIsRepairedWithoutChangingARole(t *testing.T) {
+	for _, minimal := range [][]int32{allBrokers, nil} {
+		for _, keys := range [][]string{{"broker.ids"}, {"promotion"}, {"broker.ids", "promotion"}} {
+			withIncident(t, fakekafka.Spec{Minimal: minimal}, 1, oneObserver, func(c *incident) {
+				for _, key := range keys {
+					c.SetDefault("observer."+key, "4;5")
+				}
+				for range keys {
+					c.run(exit.Failed, "status --can-restart 2", "4;5")
+					for _, line := range []string{"promote 4", "protect --all", "drain 4", "policy"} {
+						c.run(exit.Refused, line, "4;5")
+					}
+
+					report := c.status(exit.Failed)
+					assert.Equal(t, 1, report.Protection.Unknown)
+					c.run(exit.Done, strings.Join(report.Advice[0].Steps[0].Args(advice.Connection{}), " "))
+					assert.NotContains(t, c.Partition("orders", 0).ISR, int32(4))
+				}
+				c.status(exit.Done)
+			})
+		}
 	}
 }
 

@@ -37,6 +37,9 @@ func (o *moveOptions) connectToMove(
 		return nil, nil, err
 	}
 	client, s, err = o.connectIf(ctx, env, operate.CheckPatch, topics...)
+	if err == nil && o.distribute != "" {
+		s.Observers = s.Observers.ExpectingFiles()
+	}
 	o.files.Client = client
 	return client, s, err
 }

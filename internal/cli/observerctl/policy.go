@@ -81,6 +81,8 @@ observers automatically join the ISR:
   under-replicated     when the ISR is smaller than the number of full replicas
   always               at all times, for tools that wait for a complete ISR
 
+--topic, --rack, --max-lag and --lease require the full profile of the patch.
+
 --max-lag limits how much data a failover can lose. A leader rejects acks=all writes while all replicas at the
 remote site are further behind than this. If there is only one such replica, restarting it stops writes.
 
@@ -120,7 +122,7 @@ Requires the ACLs of 'observerctl status', and ALTER_CONFIGS on the cluster to c
 }
 
 func runPolicy(ctx context.Context, env *Env, o *policyOptions) error {
-	client, s, err := o.connectToChange(ctx, env)
+	client, s, err := o.connectIf(ctx, env, orRepairable(operate.CheckPatch))
 	if err != nil {
 		return err
 	}
@@ -149,6 +151,9 @@ func runPolicy(ctx context.Context, env *Env, o *policyOptions) error {
 		if err != nil || o.dryRun {
 			return err
 		}
+	}
+	if err := operate.CheckRepair(s, nil); err != nil && !changes {
+		return err
 	}
 	isIncomplete := !changes && len(s.Missing) > 0
 	if s.Observers.Unknown || isIncomplete {

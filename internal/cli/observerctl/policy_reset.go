@@ -28,7 +28,8 @@ func newPolicyReset(env *Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reset --topic TOPIC | --invalid",
 		Short: "Remove a topic's observer overrides, or invalid keys",
-		Long: `Delete a topic's own observer settings, so that the topic follows the cluster defaults again.
+		Long: `Delete a topic's own observer settings, so that the topic follows the cluster defaults again. Only
+the full profile has such settings. --invalid works with both profiles.
 
 Requires the ACLs of 'observerctl promote'.`,
 		Example: `  observerctl policy reset --topic orders --dry-run
@@ -48,7 +49,7 @@ Requires the ACLs of 'observerctl promote'.`,
 			planReset := func(s *kafka.Snapshot, r operate.Request) (operate.Change, error) {
 				return operate.PlanReset(s, r.Topics, resettable[only], invalid)
 			}
-			o.checkPatch = operate.CheckFullPatch
+			o.checkPatch = operate.CheckPatch
 			return o.report(env, func(env *Env) error { return runChange(cmd.Context(), env, &o, planReset) })
 		},
 	}

@@ -36,7 +36,7 @@ type changeOptions struct {
 func (o *changeOptions) addFlags(cmd *cobra.Command) {
 	o.changer.addFlags(cmd)
 	f := cmd.Flags()
-	f.StringSliceVar(&o.request.Topics, "topic", nil, "change only this topic; repeatable, requires KRaft")
+	f.StringSliceVar(&o.request.Topics, "topic", nil, "change only this topic; repeatable; full profile and KRaft only")
 	f.DurationVar(&o.timeout, "timeout", defaultChangeTimeout, "how long to wait for ISR changes")
 }
 
@@ -81,7 +81,8 @@ func NewDemote(env *Env) *cobra.Command {
 		Short: "Demote brokers to observers",
 		Long: `Add brokers or racks to the observer list and wait until they have left the ISRs. Writes are not
 interrupted. The command is refused while a partition without automatic promotion needs one of the brokers to
-reach min.insync.replicas. Racks require KRaft.
+reach min.insync.replicas. Only the full profile with KRaft stores a rack. Otherwise, --rack lists the
+brokers that are in the rack now.
 
 Without --topic, only the cluster's default list changes. Topics that have their own list are not affected. A list
 in the observer.ids files changes as with 'observerctl promote'.
@@ -126,14 +127,20 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 	if err != nil {
 		return err
 	}
-	client, s, err := o.connectIf(ctx, env, o.checkPatch)
+	client, s, err := o.connectIf(ctx, env, orRepairable(o.checkPatch))
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 
+	if o.distribute != "" {
+		s.Observers = s.Observers.ExpectingFiles()
+	}
 	c, err := planChange(s, o.request)
 	if err != nil {
+		return err
+	}
+	if err := operate.CheckRepair(s, c.Updates); err != nil {
 		return err
 	}
 

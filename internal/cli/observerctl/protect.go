@@ -38,8 +38,8 @@ interruption, or if 'observerctl status' reports that topics differ from the lay
 (full profile and KRaft only) marks a topic as intentionally unprotected.
 
 A broker that --observer or --rack selects may have replicas already. It becomes an observer only after other
-brokers have replaced it as a full replica. If the list comes from the observer.ids files, pass --distribute; see
-'observerctl help minimal-profile'.
+brokers have replaced it as a full replica. The observer list is stored in the cluster. To keep it in the
+observer.ids files instead, pass --distribute; see 'observerctl help minimal-profile'.
 
 Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of 'observerctl
 status'.`,

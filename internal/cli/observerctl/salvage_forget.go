@@ -45,11 +45,7 @@ Requires DESCRIBE_CONFIGS and ALTER_CONFIGS on the cluster.`,
 }
 
 func (o *forgetOptions) run(ctx context.Context, env *Env, name string) error {
-	checkPatch := operate.CheckFullPatch
-	if name == kafka.LayoutNote {
-		checkPatch = operate.CheckPatch
-	}
-	client, s, err := o.connectIf(ctx, env, checkPatch)
+	client, s, err := o.connectIf(ctx, env, operate.CheckPatch)
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// The observer list has a second place besides the cluster's configuration: the observer.ids file on each node. The
-// minimal profile of the patch has only that file, and the full profile uses it while no default list is stored.
+// The observer list has a second place besides the cluster's configuration: the observer.ids file on each node. It
+// applies while no default list is stored.
 
 // FileKey stands for the observer.ids files in [ConfigUpdates], so that a plan describes a change of either place in
 // the same way. Its value is a comma-separated list of broker IDs. Kafka cannot store it; see operate.Files.
@@ -52,7 +52,8 @@ func (o Observers) withNodes(views []observerView) Observers {
 		}
 	}
 
-	usesFile := func(view observerView) bool { return view.file.Known || view.minimal }
+	o.patched = slices.Sorted(maps.Keys(files))
+	usesFile := func(view observerView) bool { return view.file.Known }
 	if len(problems) == 0 && !slices.ContainsFunc(views, usesFile) {
 		return o
 	}
@@ -73,7 +74,18 @@ func (o Observers) WithFiles(files map[int32]ObserverList) Observers {
 
 // UsesFile reports whether the default list comes from the observer.ids files. If they differ, the default list has
 // every broker that any of them lists.
-func (o *Observers) UsesFile() bool { return len(o.Files) > 0 && !o.defaults.List.Stored }
+func (o *Observers) UsesFile() bool {
+	return len(o.Files) > 0 && !o.defaults.List.Stored && o.Invalid[SettingIDs.Key(ClusterDefault)] == ""
+}
+
+// ExpectingFiles returns the configuration for an operator who is about to write the observer.ids files. If the cluster
+// has no list yet, the missing files count as empty ones.
+func (o *Observers) ExpectingFiles() Observers {
+	if o.Unknown || o.HasList(ClusterDefault) {
+		return *o
+	}
+	return o.With(FileUpdates(ObserverList{}))
+}
 
 // FilesDiffer reports whether the observer.ids files are in use, and brokers have different lists.
 func (o *Observers) FilesDiffer() bool {

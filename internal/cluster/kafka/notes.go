@@ -21,11 +21,15 @@ import (
 // configuration, because cluster metadata is available even when no topic is.
 const NotePrefix = observerPrefix + "note."
 
-// LayoutNote is the name of the note with the intended placement of replicas. The minimal profile shows no other note.
-const LayoutNote = "layout"
-
 // NeedsFullPatch reports whether the configuration has any key that only the full profile knows.
-func (o *Observers) NeedsFullPatch() bool { return len(o.Configs) > len(o.NoteConfigs(LayoutNote)) }
+func (o *Observers) NeedsFullPatch() bool {
+	for key := range o.Configs {
+		if key != SettingIDs.Key(ClusterDefault) && key != SettingPromotion.Key(ClusterDefault) && !noteKey.MatchString(key) {
+			return true
+		}
+	}
+	return false
+}
 
 // noteChunk keeps each value of a note below the protocol's limit of 32,767 bytes.
 const noteChunk = 30_000

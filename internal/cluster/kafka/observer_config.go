@@ -229,12 +229,17 @@ type Observers struct {
 	Configs map[string]string
 	// Invalid maps the stored keys that brokers ignore to the reason.
 	Invalid map[string]string
+	// Ambiguous lists the sorted keys of Invalid that hold a list or a promotion policy. A node keeps the last valid value
+	// of such a key until it restarts, and does not report that value, so the roles of the replicas are unknown.
+	Ambiguous []string
 	// Files maps each responsive, patched broker to the list in its observer.ids file. It is empty if no broker has such a
-	// file, or needs one. The files of dedicated controllers cannot be read.
+	// file. The files of dedicated controllers cannot be read.
 	Files map[int32]ObserverList
 	// FileProblems maps each broker that cannot read its file to the reason. Such a broker keeps its earlier list.
 	FileProblems map[int32]string
 
+	// patched lists the brokers that would report an observer.ids file if they had one.
+	patched []int32
 	// defaultList is the stored default list, or else the one from the files.
 	defaultList ListSetting
 	// defaults holds the cluster-wide settings. It is not an entry of overrides, to save a map lookup on a hot path.
@@ -280,6 +285,9 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 			o.Invalid[key] = "requires KRaft"
 		case !observerValues[setting].isValid(value):
 			o.Invalid[key] = "expected " + observerValues[setting].expected
+			if setting == SettingIDs || setting == SettingRacks || setting == SettingPromotion {
+				o.Ambiguous = append(o.Ambiguous, key)
+			}
 		case topic == ClusterDefault:
 			o.defaults.set(setting, value)
 		default:
@@ -288,6 +296,7 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 			o.overrides[topic] = &settings
 		}
 	}
+	slices.Sort(o.Ambiguous)
 	return o.WithFiles(nil)
 }
 
@@ -398,8 +407,13 @@ func (o *Observers) With(updates ConfigUpdates) Observers {
 	}
 
 	after := ParseObservers(configs, o.ZooKeeper)
+	after.patched = o.patched
 	if list, found := updates.File(); found {
-		return after.WithFiles(lo.MapValues(o.Files, func(ObserverList, int32) ObserverList { return list }))
+		files := map[int32]ObserverList{}
+		for _, broker := range lo.Union(o.patched, lo.Keys(o.Files)) {
+			files[broker] = list
+		}
+		return after.WithFiles(files)
 	}
 	after.FileProblems = o.FileProblems
 	return after.WithFiles(o.Files)

@@ -40,7 +40,7 @@ func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooK
 		return err
 	}
 
-	// The minimal profile hides the settings but shows the layout. Its view counts unless another broker shows more.
+	// The minimal profile hides the settings of the full one. Its view counts unless another broker shows more.
 	visible := lo.Reject(views, func(view observerView, _ int) bool { return view.hidden })
 	if len(visible) == 0 {
 		visible = lo.Filter(views, func(view observerView, _ int) bool { return view.minimal })

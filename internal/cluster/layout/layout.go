@@ -22,7 +22,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-const note = kafka.LayoutNote
+const note = "layout"
 
 // Layout is the stored layout of a cluster. Create one with [Load].
 type Layout struct {

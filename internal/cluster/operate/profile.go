@@ -1,7 +1,13 @@
 package operate
 
 import (
+	"errors"
+	"slices"
+
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
 )
@@ -29,16 +35,14 @@ func CheckPatchToPromote(s *kafka.Snapshot) error {
 		return CheckPatch(s)
 	}
 
-	// Only brokers with the full profile show the values of observer.* settings.
-	showsSettings := s.Observers.NeedsFullPatch()
-	if minimal := s.MinimalBrokers(); len(minimal) > 0 && showsSettings {
-		return advice.Refusef("the observers cannot be seen or changed: the cluster has observer.* settings, which the "+
+	if minimal := s.MinimalBrokers(); len(minimal) > 0 && s.Observers.NeedsFullPatch() {
+		return advice.Refusef("the observers cannot be seen or changed: the cluster has observer.* settings that the "+
 			"minimal profile on %s ignores. Finish the change of profile; see %s", textutil.Brokers(minimal), minimalPage)
 	}
 
 	// If the settings are unreadable, let the command continue. It reports the missing permission itself.
-	if len(patched) > 0 || showsSettings || s.Observers.Unknown {
-		return nil
+	if len(patched) > 0 || len(s.Observers.Configs) > 0 || s.Observers.Unknown {
+		return CheckRepair(s, nil)
 	}
 	for _, b := range s.Brokers {
 		if problem := s.States[b.ID].Problem; problem != "" {
@@ -46,6 +50,41 @@ func CheckPatchToPromote(s *kafka.Snapshot) error {
 		}
 	}
 	return nil
+}
+
+// ErrAmbiguous is wrapped by the error of [CheckPatch] if its only objection is [kafka.Observers.Ambiguous].
+var ErrAmbiguous = errors.New("the observers are unknown")
+
+// CheckRepair refuses updates while a list or a promotion policy is invalid, unless they replace or delete one of them.
+func CheckRepair(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
+	o := &s.Observers
+	if len(o.Ambiguous) == 0 || lo.Some(o.Ambiguous, lo.Keys(updates)) {
+		return nil
+	}
+	key := o.Ambiguous[0]
+	return advice.Refusef("%w, because %q is invalid: %s. Each node keeps the last valid value until it restarts. "+
+		"Repair it with %s", ErrAmbiguous, key+"="+o.Configs[key], o.Invalid[key], RepairStep(s))
+}
+
+// RepairStep returns the next step that repairs [kafka.Observers.Ambiguous]. Deleting the default list would promote
+// its observers, so the step offers to list the brokers that stay out of an ISR although they have caught up.
+func RepairStep(s *kafka.Snapshot) advice.Step {
+	var keptOut []int32
+	for p := range health.Partitions(s) {
+		for _, id := range p.Replicas {
+			if inherits(s, p.Topic.Name) && !p.Lists(id) && p.Replica(id).Condition == health.CaughtUp {
+				keptOut = append(keptOut, id)
+			}
+		}
+	}
+	if len(keptOut) == 0 || !slices.Contains(s.Observers.Ambiguous, kafka.SettingIDs.Key(kafka.ClusterDefault)) {
+		return advice.Step{Kind: advice.ResetInvalid, Forecast: advice.Forecast{Effect: advice.DeletesInvalidKeys}}
+	}
+
+	slices.Sort(keptOut)
+	step := Request{Brokers: slices.Compact(keptOut)}.Step(advice.Demote)
+	step.Forecast.Condition = advice.IfMeantToObserve
+	return step
 }
 
 // CheckFullPatch is like [CheckPatch], but also refuses if a running broker has the minimal profile.
@@ -58,9 +97,19 @@ func CheckFullPatch(s *kafka.Snapshot) error {
 	return CheckPatch(s)
 }
 
-// hasOverrides reports whether topics can have observer settings of their own. That needs the full profile and KRaft.
+// hasOverrides reports whether topics can have observer settings of their own, and lists can contain racks. That needs
+// the full profile and KRaft.
 func hasOverrides(s *kafka.Snapshot) bool {
 	return !s.Observers.ZooKeeper && len(s.MinimalBrokers()) == 0
+}
+
+// checkFullProfile refuses the given flags if a running broker has the minimal profile.
+func checkFullProfile(s *kafka.Snapshot, flags string) error {
+	if minimal := s.MinimalBrokers(); len(minimal) > 0 {
+		return advice.Refusef("the minimal profile on %s has only one observer list and one promotion policy; omit %s, "+
+			"or install jars from 'observer-patch apply --profile full'", textutil.Brokers(minimal), flags)
+	}
+	return nil
 }
 
 var minimalPage = advice.Step{Kind: advice.HelpMinimal}

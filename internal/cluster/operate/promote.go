@@ -216,12 +216,16 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 		return Change{}, err
 	}
 
-	if len(r.Racks) > 0 && (s.Observers.ZooKeeper || r.editsFile(s, scopes(r.Topics)[0])) {
-		return Change{}, advice.Refusef("listing a rack requires KRaft, and a list in the cluster's configuration; "+
-			"specify %s instead, and any offline brokers of that rack", textutil.Brokers(s.BrokersWhere(r.selects)))
+	c := newChange()
+	if len(r.Racks) > 0 && (!hasOverrides(s) || r.editsFile(s, scopes(r.Topics)[0])) {
+		r.Brokers, r.Racks = s.BrokersWhere(r.selects), nil
+		if unknown := lo.Without(s.BrokersWhere(kafka.Broker.RackUnknown), r.Brokers...); len(unknown) > 0 {
+			return Change{}, advice.Refusef("this list holds only broker IDs, and the rack of offline %s is unknown; specify "+
+				"%s instead, and any offline brokers of that rack", textutil.Brokers(unknown), textutil.Brokers(r.Brokers))
+		}
+		c.note("This list holds only broker IDs: brokers that join the rack later will not be observers.")
 	}
 
-	c := newChange()
 	for _, topic := range scopes(r.Topics) {
 		if err := c.list(s, topic, r); err != nil {
 			return Change{}, err
@@ -241,6 +245,9 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 			return Change{}, advice.Refusef("%q cannot be stored: rack names must not contain commas, brackets or "+
 				"surrounding spaces; specify the brokers by ID", e.After)
 		}
+	}
+	if len(s.Observers.Ambiguous) > 0 { // the brokers may be observers already, and an outage must not block the repair
+		return c, nil
 	}
 	return c, checkDemotion(s, c.Updates)
 }
@@ -321,7 +328,7 @@ func (c *Change) addUndo(s *kafka.Snapshot, topic string, kind advice.Kind, r Re
 }
 
 // PlanReset plans the deletion of the topics' overrides of the given settings. If the last argument is true, it also
-// deletes all invalid observer settings, which brokers ignore.
+// deletes the observer settings that brokers ignore, because they are invalid or need the full profile.
 func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, invalid bool) (Change, error) {
 	if err := CheckTopics(s, topics); err != nil {
 		return Change{}, err
@@ -344,6 +351,13 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 
 	for _, key := range slices.Sorted(maps.Keys(c.Updates)) {
 		c.note("delete %q", key+"="+s.Observers.Configs[key])
+	}
+
+	if invalid {
+		for _, key := range s.IgnoredSettings {
+			c.Updates[key] = nil
+			c.note("delete %q", key)
+		}
 	}
 
 	if len(c.Updates) == 0 {
@@ -369,6 +383,9 @@ func CheckTopics(s *kafka.Snapshot, topics []string) error {
 		return advice.Refusef("the current list of observers cannot be read, and would be lost: %s",
 			strings.Join(s.Missing, "; "))
 	}
+	if err := checkFullProfile(s, "--topic (and policy's --rack)"); err != nil && len(topics) > 0 {
+		return err
+	}
 	if len(topics) > 0 && s.Observers.ZooKeeper {
 		return advice.Refusef("overrides per topic require KRaft; omit --topic to address all topics")
 	}
@@ -386,10 +403,6 @@ func CheckTopics(s *kafka.Snapshot, topics []string) error {
 func checkRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error {
 	if err := CheckTopics(s, r.Topics); err != nil {
 		return err
-	}
-	if len(s.MinimalBrokers()) > 0 && (len(r.Topics) > 0 || r.IgnoreFile) {
-		return advice.Refusef("the minimal profile has one list for all topics, in the observer.ids files; " +
-			"omit --topic and --ignore-file")
 	}
 
 	ids := s.BrokersWhere(func(kafka.Broker) bool { return true })

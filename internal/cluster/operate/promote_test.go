@@ -158,6 +158,8 @@ func TestPlannedUpdates(t *testing.T) {
 		},
 		{name: "there is no observer to promote", command: "promote 1"},
 		{name: "the file", config: inFiles, command: "promote 4", updates: "file:observer.ids=5"},
+		{name: "the file lists a rack by ID", config: inFiles, command: "demote --rack c", updates: "file:observer.ids=4,5"},
+		{name: "ZooKeeper lists a rack by ID", config: "\nzookeeper", command: "demote --rack c", updates: "broker.ids=4,5"},
 		{name: "a rack in the file", config: inFiles, command: "promote --rack c", updates: "file:observer.ids="},
 		{
 			name:    "an unchanged file is written again, because a controller may lack it",
@@ -306,7 +308,6 @@ func TestPlanRefusals(t *testing.T) {
 			command: "elect",
 			refusal: "broker 4 has records of x-1",
 		},
-		{name: "the file cannot list a rack", config: inFiles, command: "demote --rack a", refusal: "brokers 1 and 2"},
 		{
 			name:    "the minimal profile has no lists per topic",
 			config:  inFiles + "\nminimal",
@@ -331,8 +332,8 @@ func TestPlanRefusals(t *testing.T) {
 			refusal: "cannot be stored",
 		},
 		{
-			name:    "a rack with ZooKeeper",
-			config:  "\nzookeeper",
+			name:    "a rack with ZooKeeper, while another rack is unknown",
+			config:  "\nzookeeper\nbroker 6 ? dead",
 			command: "demote --rack c",
 			refusal: "brokers 4 and 5",
 		},

@@ -45,8 +45,8 @@ type ProtectRequest struct {
 	Topics TopicSelection
 	// Demote selects the brokers that become observers, if any.
 	Demote Request
-	// Distributes is set if the operator has a program for the observer.ids files. Without one, the full profile stores
-	// the new list in the cluster instead.
+	// Distributes is set if the operator has a program for the observer.ids files. Without one, the new list is
+	// stored in the cluster instead.
 	Distributes bool
 	// Count is the number of observers per partition, and Replicas the number of full replicas. A value that is given
 	// is stored in the layout; a missing value comes from [layout.Planner.ShapeOf]. A Count of 0 marks the named topics
@@ -274,7 +274,7 @@ func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error)
 		if hasOverrides(s) { // otherwise, the brokers become observers for the whole cluster
 			r.Demote.Topics = r.Topics.Named
 		}
-		r.Demote.IgnoreFile = !r.Distributes && len(s.MinimalBrokers()) == 0
+		r.Demote.IgnoreFile = !r.Distributes
 		if c, err = PlanDemotion(s, r.Demote); err != nil {
 			return c, err
 		}

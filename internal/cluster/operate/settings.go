@@ -58,12 +58,15 @@ func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety
 			updates[kafka.SettingPromotion.Key(topic)] = new(string(r.Promotion))
 		}
 	}
-	return safety.Plan{Config: updates}, nil
+	return safety.Plan{Config: updates}, CheckRepair(s, updates)
 }
 
 func (r SettingsRequest) check(s *kafka.Snapshot) error {
 	maxLag := r.MaxLag.Value
 	lease := r.Lease.Value
+	if err := checkFullProfile(s, "--max-lag and --lease"); err != nil && maxLag+lease > 0 {
+		return err
+	}
 	if lease > 0 && s.Observers.ZooKeeper {
 		return advice.Refusef("a lease requires KRaft; with ZooKeeper, fence a lost site manually")
 	}

@@ -15,6 +15,8 @@ type change struct {
 	health.Partition
 	// These fields hold the topic's observer list before and after the plan.
 	before, after kafka.ListSetting
+	// repairsList is set if the plan replaces an invalid list, under which any replica may have been an observer.
+	repairsList bool
 	// reassigned is set if the plan has an assignment or a cancellation.
 	reassigned bool
 	// remaining is the resulting assignment.
@@ -29,6 +31,9 @@ type change struct {
 // changes iterates over all partitions of s, including those that the plan does not mention.
 func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 	after := s.Observers.With(plan.Config)
+	repairsList := slices.ContainsFunc(lo.Without(s.Observers.Ambiguous, after.Ambiguous...), func(key string) bool {
+		return kafka.SettingOf(key) != kafka.SettingPromotion
+	})
 	assignments := map[kafka.PartitionID][]int32{}
 	for _, a := range plan.Assignments {
 		assignments[a.PartitionID] = a.Replicas
@@ -43,11 +48,12 @@ func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 		for p := range health.Partitions(s) {
 			assignment, reassigned := assignments[p.PartitionID()]
 			c := change{
-				Partition:  p,
-				before:     p.Settings().List,
-				after:      after.Of(p.Topic.Name).List,
-				reassigned: reassigned,
-				elected:    elected[p.PartitionID()],
+				Partition:   p,
+				before:      p.Settings().List,
+				after:       after.Of(p.Topic.Name).List,
+				repairsList: repairsList,
+				reassigned:  reassigned,
+				elected:     elected[p.PartitionID()],
 			}
 
 			switch {
@@ -94,7 +100,7 @@ func (c change) removesGuard(broker int32) bool {
 	switch {
 	case !c.fullAfter(broker) || host.Minimal: // that profile has no guard
 		return false
-	case c.TreatsAsObserver(broker):
+	case c.TreatsAsObserver(broker) || c.repairsList:
 		return true
 	}
 

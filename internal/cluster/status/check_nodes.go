@@ -1,6 +1,7 @@
 package status
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,11 +51,27 @@ func checkPatchMissing(f *facts) *Finding {
 }
 
 func checkObserversHidden(f *facts) *Finding {
-	if f.patchErr == nil {
+	if f.patchErr == nil || errors.Is(f.patchErr, operate.ErrAmbiguous) {
 		return nil
 	}
 	finding := &Finding{title: protectionUnknown, Summary: "the brokers do not report their observers"}
 	return finding.explain("%s", sentence(f.patchErr.Error()))
+}
+
+func checkRolesAmbiguous(f *facts) *Finding {
+	if !errors.Is(f.patchErr, operate.ErrAmbiguous) {
+		return nil
+	}
+
+	o := &f.snapshot.Observers
+	finding := &Finding{
+		Summary: "the observer list or the promotion policy is invalid",
+		Advice:  []advice.Step{operate.RepairStep(f.snapshot)},
+	}
+	for _, key := range o.Ambiguous {
+		finding.explain("%q is invalid: %s.", key+"="+o.Configs[key], o.Invalid[key])
+	}
+	return finding.explain("Each node keeps the last valid value until it restarts, so the observers are unknown.")
 }
 
 func checkSnapshotIncomplete(f *facts) *Finding {

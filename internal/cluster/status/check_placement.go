@@ -225,9 +225,6 @@ func checkNoSpareReplica(f *facts) *Finding {
 		return nil
 	case slices.ContainsFunc(f.topicsWhere(health.Partition.HasNoSpareReplica), f.canAddSpareTo):
 		return finding.advise(advice.Protect, f.topicsToProtect(), advice.Forecast{Effect: advice.AddsSpareReplicas})
-	case f.minimal:
-		return finding.explain("Add a broker and run %s, or promote an observer during maintenance.",
-			advice.Step{Kind: advice.Protect})
 	}
 	return finding.explain("Add a broker and run %s, or use %s during maintenance.",
 		advice.Step{Kind: advice.Protect}, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor(nil)})

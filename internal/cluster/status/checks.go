@@ -51,6 +51,7 @@ var checks = [][]check{
 	nodeStage: {
 		{"patch-missing", Degraded, checkPatchMissing, noRestart},
 		{"observers-hidden", Unknown, checkObserversHidden, allRestarts},
+		{rolesAmbiguous, Degraded, checkRolesAmbiguous, allRestarts},
 		{"snapshot-incomplete", Unknown, checkSnapshotIncomplete, allRestarts},
 		{"no-partitions", Unknown, checkNoPartitions, allRestarts},
 		{leaderNotFetched, Degraded, checkLeaderNotFetched, otherRestarts},
@@ -155,6 +156,7 @@ const (
 	noLeader               ID = "no-leader"
 	quorumLost             ID = "quorum-lost"
 	replicaDiverged        ID = "replica-diverged"
+	rolesAmbiguous         ID = "roles-ambiguous"
 	switchoverOpen         ID = "switchover-open"
 )
 

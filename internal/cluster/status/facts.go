@@ -30,7 +30,7 @@ type facts struct {
 	snapshot *kafka.Snapshot
 	options  Options
 	byID     map[int32]*Broker
-	// patchErr is set if a broker lacks the patch, so that the observers are unknown.
+	// patchErr is set if a broker lacks the patch or a setting is invalid, so that the observers are unknown.
 	patchErr error
 	// minimal is set if a broker has the minimal profile of the patch; see minimal.go.
 	minimal bool

@@ -24,16 +24,18 @@ func checkSettingsIgnored(f *facts) *Finding {
 		return nil
 	}
 	finding := &Finding{Summary: "the minimal profile ignores stored settings", Nodes: f.snapshot.MinimalBrokers()}
-	return finding.explain("The minimal profile on %s ignores %s, and reads only observer.ids. Either install jars from "+
-		"'observer-patch apply --profile full', or delete these cluster defaults with kafka-configs.sh.",
+	finding.explain("The minimal profile on %s ignores %s. Either install jars from "+
+		"'observer-patch apply --profile full', or delete these cluster defaults.",
 		textutil.Brokers(finding.Nodes), textutil.Sanitize(textutil.JoinFirst(keys)))
+	return finding.advise(advice.ResetInvalid, advice.Targets{}, advice.Forecast{Effect: advice.DeletesInvalidKeys})
 }
 
 // withMinimalProfile replaces the commands that need the full profile with the manual procedure, or drops them.
 func withMinimalProfile(f *facts, steps []advice.Step) []advice.Step {
 	works := []advice.Kind{
 		advice.Status, advice.StatusDetails, advice.Lag, advice.Promote, advice.Demote, advice.HelpControllers,
-		advice.Protect, advice.Drain, advice.Reassign, advice.CancelReassignment,
+		advice.Protect, advice.Drain, advice.Reassign, advice.CancelReassignment, advice.SetPolicy, advice.ResetInvalid,
+		advice.Forget,
 	}
 	return lo.FilterMap(steps, func(step advice.Step, _ int) (advice.Step, bool) {
 		if step.Kind == advice.Elect || step.Kind == advice.Failover {

@@ -50,7 +50,8 @@ var restartChecks = []struct {
 func CanRestart(s *kafka.Snapshot, ids []int32, o Options) (*RestartCheck, error) {
 	// While the patch is being installed, no broker lists an observer. Stock brokers then apply the same rules.
 	var patchErr error
-	if _, stock := s.PatchedBrokers(); len(stock) == 0 || !s.Observers.Union().Equal(kafka.ObserverList{}) {
+	mayList := len(s.Observers.Ambiguous) > 0 || !s.Observers.Union().Equal(kafka.ObserverList{})
+	if _, stock := s.PatchedBrokers(); len(stock) == 0 || mayList {
 		patchErr = operate.CheckPatch(s)
 	}
 
@@ -192,12 +193,6 @@ func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
 		switch {
 		case len(ids) == 1 && f.canAddSpareTo(topic):
 			addRemedy(finding, "%s adds one.", advice.Step{Kind: advice.Protect, Targets: f.topicsToProtect()})
-		case f.minimal:
-			observers, _ := f.replicasWhere(func(p health.Partition, id int32) bool {
-				return p.HasNoSpareReplica() && p.IsObserver(id)
-			})
-			addRemedy(finding, "Run %s first, and demote afterwards.",
-				advice.Step{Kind: advice.Promote, Targets: onBrokers(observers...)})
 		case f.snapshot.Observers.Sets(topic, kafka.SettingPromotion):
 			addRemedy(finding, keepInISR, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor([]string{topic})})
 		default:

@@ -448,11 +448,18 @@ func TestMetricsOfRefusalsAndSavedRecords(t *testing.T) {
 }
 
 func TestWhileTheObserversAreUnknown(t *testing.T) {
-	for name, spec := range map[string]fakekafka.Spec{
-		"stock jars": {Stock: []int32{1, 2, 3, 4, 5}}, "a broker ignores the stored list": {Minimal: []int32{3}},
+	for name, test := range map[string]struct {
+		spec       fakekafka.Spec
+		key, value string
+	}{
+		"stock jars":                 {fakekafka.Spec{Stock: []int32{1, 2, 3, 4, 5}}, idsKey, "4,5"},
+		"a broker ignores a setting": {fakekafka.Spec{Minimal: []int32{3}}, "observer.racks", "d"},
+		"an invalid list":            {key: idsKey, value: "4;5"},
+		"an invalid policy":          {key: "observer.promotion", value: "on"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withSpec(t, spec, func(f *fixture) {
+			withSpec(t, test.spec, func(f *fixture) {
+				f.SetDefault(test.key, test.value)
 				f.CreateTopic("unprotected", 1, []int32{1, 2, 3})
 				f.options.Protect = true
 				f.options.Rehearse = []string{"d"}
@@ -473,7 +480,7 @@ func TestWhileTheObserversAreUnknown(t *testing.T) {
 				assert.NotContains(f, f.metrics(), "observer_patch_replicas")
 
 				f.Kill(1, 2)
-				f.scan(time.Minute, "4,5")
+				f.scan(time.Minute, f.Defaults()[idsKey])
 				assert.Contains(f, f.metrics(), `observer_patch_partitions{state="below_min_isr"} 3`)
 			})
 		})

@@ -82,7 +82,6 @@ func (o Outage) PromotionSteps() []advice.Step {
 	// A broker that is removed from the observer list no longer satisfies observer.max.lag.ms, which can stop writes.
 	stopsOthers := health.ImpactOf(o.Snapshot, health.Event{Promoted: promote}).Stops > 0
 	byPolicy := o.Leaderless.Count > 0 || stopsOthers || automatic.WritesResume > unlisting.WritesResume
-	byPolicy = byPolicy && len(o.Snapshot.MinimalBrokers()) == 0
 	overrides := func(topic string) bool {
 		if byPolicy {
 			return o.Snapshot.Observers.Sets(topic, kafka.SettingPromotion)
