@@ -68,6 +68,12 @@ func (c *Cluster) Unregister(broker int32) {
 	c.applyConfigs()
 }
 
+// RemovePatch gives a stopped broker stock jars; see [Spec.Stock].
+func (c *Cluster) RemovePatch(broker int32) {
+	defer c.lock()()
+	c.spec.Stock = append(slices.Clone(c.spec.Stock), broker)
+}
+
 // Pause stops the fetchers of brokers until [Cluster.Resume] or a restart. The brokers keep serving requests.
 func (c *Cluster) Pause(brokers ...int32) { c.setPaused(brokers, true) }
 

@@ -64,8 +64,9 @@ func (c *changer) perform(env *Env, run func(*Env) error) error {
 	textEnv := env.withOutput(text)
 
 	c.runner = operate.Runner{
-		Out: text,
-		Log: env.Log,
+		Out:       text,
+		Log:       env.Log,
+		Resubmits: true,
 		Confirm: func(ctx context.Context, prompt operate.Prompt) error {
 			if text.err != nil {
 				return fmt.Errorf("nothing was changed, because the plan could not be printed: %w", text.err)

@@ -33,6 +33,9 @@ replicas, observers and racks. If the command is interrupted, run it again.
 To replace brokers, list their replacements with --to, in the same order. A broker that replaces an observer
 becomes an observer. If the list comes from the observer.ids files, pass --distribute for that.
 
+Draining the last observers without --to removes their replicas, and deletes all observer.* settings. The
+cluster can then return to stock jars.
+
 Requires the ACLs of 'observerctl protect'.`,
 		Example: `  observerctl drain 4 --to 14 --dry-run
   observerctl drain 1 2 3 4 --to 11,12,13,14 --throttle 200
@@ -98,7 +101,7 @@ func runDrain(ctx context.Context, env *Env, o *drainOptions) error {
 	}
 
 	planner := o.newPlanner(env, client, func(r operate.Reassignment) { printLines(env, r.Notes) })
-	drained := func(s *kafka.Snapshot) { printDrained(env, s, o.request.Brokers) }
+	drained := func(result operate.Drained) { printDrained(env, result, o.request.Brokers) }
 	plan, err := planner.Drain(ctx, s, o.request, later, drained)
 	if err != nil {
 		return err
@@ -133,14 +136,17 @@ func undrain(ctx context.Context, env *Env, o *drainOptions, client *kafka.Clien
 	return nil
 }
 
-func printDrained(env *Env, s *kafka.Snapshot, brokers []int32) {
+func printDrained(env *Env, result operate.Drained, brokers []int32) {
+	s := result.Snapshot
 	fmt.Fprintf(env.Out, "drained: no replica is left on %s\n", textutil.Brokers(brokers))
 	retire := "stop it and run 'kafka-cluster.sh unregister'"
 	if s.Observers.ZooKeeper {
 		retire = "stop it"
 	}
 	fmt.Fprintf(env.Out, "Kafka places new partitions on a broker until you %s.\n", retire)
-	if listed := lo.Intersect(brokers, s.Observers.Union().IDs); len(listed) > 0 {
+	if result.Settings != "" {
+		fmt.Fprintln(env.Out, result.Settings)
+	} else if listed := lo.Intersect(brokers, s.Observers.Union().IDs); len(listed) > 0 {
 		fmt.Fprintf(env.Out, "After that, %s removes it from the observer lists.\n",
 			operate.Request{Brokers: listed}.Step(advice.Promote))
 	}

@@ -109,7 +109,15 @@ func TestDrainRefuses(t *testing.T) {
 		line    string
 		want    string
 	}{
-		{name: "no other observer", line: "drain 4", want: "needs 1 more online observer"},
+		{
+			name: "the other observer is offline",
+			prepare: func(c console) {
+				c.SetDefault("observer.broker.ids", "4,8")
+				c.Stop(8)
+			},
+			line: "drain 4",
+			want: "needs 1 more online observer",
+		},
 		{name: "too few racks", line: "drain 3 --to 5", want: "too few racks"},
 		{name: "an observer in the rack of a full replica", line: "drain 4 --to 5", want: "too few racks"},
 		{

@@ -215,6 +215,7 @@ func TestProtectDropsTheStalledObserver(t *testing.T) {
 func TestASpareBrokerIsNoDrift(t *testing.T) {
 	withConsole(t, "east east west west east", func(c console) {
 		c.Stop(5)
+		c.Unregister(5)
 		c.CreateTopic("orders", 1, []int32{1, 2})
 		c.run(exit.Done, "protect --all --rack west --count 2 --yes")
 		c.requireReplicas("orders", 1, 2, 3, 4)

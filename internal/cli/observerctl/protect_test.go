@@ -128,7 +128,7 @@ func TestProtectResumesTheCopyOfAnObserver(t *testing.T) {
 }
 
 func TestProtectKeepsTwoFullReplicas(t *testing.T) {
-	withIncident(t, fakekafka.Spec{}, 1, []int32{1, 4, 5}, func(c *incident) {
+	withIncident(t, fakekafka.Spec{}, 1, []int32{1}, func(c *incident) {
 		c.SetDefault("min.insync.replicas", "1")
 		c.run(exit.Done, "protect --all --count 2", "layout: 2+2")
 		c.requireReplicas("orders", 1, 2, 4, 5)
@@ -146,4 +146,16 @@ func TestProtectAvoidsCordonedBrokers(t *testing.T) {
 		c.follow(c.advised(exit.Failed, "status"), advice.Repair)
 		c.requireReplicas("orders", 1, 2, 3, 5)
 	})
+}
+
+func TestAdoptionKeepsTheReplicationFactor(t *testing.T) {
+	const adopt = "protect --all --observer 4"
+	for n, crashed := int32(1), true; crashed && !t.Failed(); n++ {
+		withConsole(t, "a b c d e f", func(c console) {
+			c.CreateTopic("orders", 1, []int32{1, 2, 3, 4})
+			crashed = c.crash(adopt, n)
+			c.run(exit.Done, adopt)
+			c.requireReplicas("orders", 1, 2, 3, 5, 4)
+		})
+	}
 }

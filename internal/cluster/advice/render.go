@@ -261,6 +261,7 @@ var effectTexts = map[Effect]string{
 	AddsControllers:      "see its step 5; until then, one failure loses the quorum again",
 
 	Unlists:                "removes this entry from the observer list",
+	CompletesReassignment:  "changes no role, but completes the reassignment; needs ALTER on the cluster",
 	AlignsFiles:            "writes the same list on all nodes; or promote instead, if that was your intention",
 	FinishesPromotion:      "writes the same list on all nodes; a demotion is not safe yet",
 	AdmitsPromoted:         "a controller that still lists a broker keeps it out of the ISRs",

@@ -91,6 +91,20 @@ func (p Partition) IsReassigning() bool { return len(p.Adding)+len(p.Removing) >
 // Target returns the replicas that remain once an ongoing reassignment completes.
 func (p Partition) Target() []int32 { return lo.Without(p.Replicas, p.Removing...) }
 
+// AwaitsResubmission reports whether a reassignment is still open although it lacks only observers in its ISR:
+//
+//  1. The reassignment waits for a full replica that is offline or behind.
+//  2. That broker becomes an observer, so it will never join the ISR.
+//  3. The controller checks the reassignment again only if the partition changes, or if it is submitted again.
+func (p Partition) AwaitsResubmission() bool {
+	if !p.IsReassigning() || !p.HasLeader() {
+		return false
+	}
+	target := p.Target()
+	missing := lo.Without(target, p.ISR...)
+	return len(missing) > 0 && lo.EveryBy(missing, p.TreatsAsObserver) && !p.AssignedTo(target).HasTooFewFullReplicas()
+}
+
 // MinISR returns the effective min.insync.replicas. From Kafka 3.7 on, the replication factor caps it.
 func (p Partition) MinISR() int {
 	configured := int(p.Topic.MinISR.Value)

@@ -2,6 +2,7 @@ package layout
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/samber/lo"
@@ -20,6 +21,8 @@ type Planner struct {
 	// Adjust, if set, can modify each broker before it is added to a pool. When it is called, Closed is already set for
 	// offline, cordoned and drained brokers, and Leaving is set for drained brokers.
 	Adjust func(*Broker)
+	// Before, if set, is the cluster before the plan demotes brokers. Their replicas count as requested full replicas.
+	Before *kafka.Snapshot
 
 	snapshot *kafka.Snapshot
 	loads    map[int32]*Usage
@@ -91,10 +94,15 @@ func countLoads(s *kafka.Snapshot) map[int32]*Usage {
 // ShapeOf returns the shape that a topic should have under its present observer list.
 //
 // If the topic has no stored shape, the counts come from the topic's own observer.count, then from the layout's
-// default, and finally from the replicas that all its partitions already have. In the last case, the number of
+// default, and finally from its present replicas; see [Planner.requestedFull]. In the last case, the number of
 // observers is at least the cluster's observer.count, and at least 1.
 func (pl *Planner) ShapeOf(t *kafka.Topic) Shape {
-	return pl.shapeWithin(t, pl.Pool(t.Name).FullBrokers())
+	pool := pl.Pool(t.Name)
+	fullBrokers := pool.FullBrokers()
+	if !pl.Has(t) { // the result will be stored, so it must not depend on an outage
+		fullBrokers += lo.CountBy(pool, func(b Broker) bool { return !b.Observer && b.Closed == Offline })
+	}
+	return pl.shapeWithin(t, fullBrokers)
 }
 
 // shapeWithin is like [Planner.ShapeOf], but assumes that only the given number of brokers can hold full replicas. That
@@ -125,19 +133,11 @@ func (pl *Planner) derive(t *kafka.Topic) Shape {
 	// Limit the counts to the number of brokers that are not drained. Kafka can place a new partition on both a drained
 	// broker and its replacement, and only one of these two replicas will remain.
 	pool := pl.Pool(t.Name)
-	common := pool.Count(lo.Without(lo.Map(pool, func(b Broker, _ int) int32 { return b.ID }), pl.Drained...))
-	brokers := common
-	mostFull := 0
+	brokers := pool.Count(lo.Without(lo.Map(pool, func(b Broker, _ int) int32 { return b.ID }), pl.Drained...))
+	common := Counts{Full: min(pl.requestedFull(t), brokers.Full), Observers: brokers.Observers}
 	for _, p := range health.PartitionsOf(pl.snapshot, t) {
-		counts := pl.CountsOf(p)
-		mostFull = max(mostFull, counts.Full)
-		common.Full = min(common.Full, counts.Full)
-		common.Observers = min(common.Observers, counts.Observers)
+		common.Observers = min(common.Observers, pl.CountsOf(p).Observers)
 	}
-
-	// Demoting a broker turns some partitions from three full replicas into two full replicas and one observer. Do not
-	// reduce the topic's other partitions to two full replicas because of that.
-	common.Full = max(common.Full, min(mostFull, usualFull, brokers.Full))
 	if len(t.Partitions) == 0 {
 		common = Counts{}
 	}
@@ -157,6 +157,39 @@ func (pl *Planner) derive(t *kafka.Topic) Shape {
 		Observers: AnyRack(observers),
 		Exact:     defaults.Full > 0,
 	}
+}
+
+// requestedFull returns how many full replicas the owner of a topic without a stored shape has asked for.
+//
+// That is the replication factor, even if some of the replicas are on observers. Kafka places replicas there before a
+// broker is listed, and while it is promoted. The exception is a topic in which every partition seems to have been
+// given its observers on purpose. Unless observer.count explains that, it may be a coincidence, so such a topic still
+// gets up to usualFull full replicas.
+func (pl *Planner) requestedFull(t *kafka.Topic) int {
+	before := cmp.Or(pl.Before, pl.snapshot)
+	factor, fewestFull, mostFull := math.MaxInt, math.MaxInt, 0
+	onPurpose := true
+	for _, p := range health.PartitionsOf(pl.snapshot, t) {
+		counts := pl.CountsOf(p)
+		replicas := p.Target()
+		demoted := lo.CountBy(replicas, func(id int32) bool { return p.Lists(id) && !before.Listed(t.Name, id) })
+		factor = min(factor, counts.Total())
+		fewestFull = min(fewestFull, counts.Full+demoted)
+		mostFull = max(mostFull, counts.Full)
+
+		endsWithObserver := len(replicas) > 0 && p.Lists(replicas[len(replicas)-1])
+		mayBeSwitchedOver := counts.Observers >= counts.Full
+		onPurpose = onPurpose && (endsWithObserver || mayBeSwitchedOver || pl.Drain.moves(p))
+	}
+
+	requested := max(fewestFull, min(mostFull, usualFull))
+	switch {
+	case !onPurpose:
+		return max(requested, factor)
+	case pl.snapshot.Observers.Of(t.Name).Count.Known:
+		return requested
+	}
+	return max(requested, min(factor, usualFull))
 }
 
 // defaults returns the default counts, with the two roles swapped after a switchover. A default that sets only the

@@ -76,3 +76,10 @@ func (l *Layout) withoutShapes() Layout {
 	rest.Shapes = nil
 	return rest
 }
+
+// Split separates the updates of the stored layout from all other updates.
+func Split(updates kafka.ConfigUpdates) (own, others kafka.ConfigUpdates) {
+	own = lo.PickBy(updates, func(key string, _ *string) bool { return isChunk(key) })
+	others = lo.PickBy(updates, func(key string, _ *string) bool { return !isChunk(key) })
+	return own, others
+}

@@ -29,11 +29,14 @@ type DrainRequest struct {
 
 	// distributed is set in the later rounds of a drain, when the observer.ids files have been written.
 	distributed bool
+	// keepsObservers is set in the later rounds, unless the operator has confirmed that no observer will be left.
+	keepsObservers bool
 }
 
 // PlanDrain plans to replace each replica on the brokers with a replica of the same role, in the same rack if possible.
 // No other replica moves. It refuses if a partition would be left with fewer replicas or in fewer racks, if the role of
-// a broker is unknown, or if [Moves] refuses. The snapshot must contain all topics.
+// a broker is unknown, or if [Moves] refuses. The snapshot must contain all topics. The replicas of the last
+// observers are not replaced; see leave.go.
 //
 // Kafka may place new partitions on the brokers during the moves. Repeat PlanDrain until it returns no moves, and then
 // confirm the result with [DrainRequest.IsDone].
@@ -63,12 +66,28 @@ func PlanDrain(s *kafka.Snapshot, r DrainRequest) (Reassignment, error) {
 	planner.Prune(s)
 	resumed := lo.Some(planner.Drain.Brokers(), r.Brokers)
 	planner.BeginDrain(r.Brokers, r.To)
+	dropsObservers := r.leaves(s) && r.drainsObserver(s)
+	shapes := map[string]layout.Shape{}
+	if dropsObservers {
+		clear(planner.Drain.Topics)
+		for i, t := range s.Topics {
+			shapes[t.Name] = planner.ShapeOf(&s.Topics[i])
+		}
+		planner.Default = nil
+		clear(planner.Shapes)
+	}
+
 	var assignments []layout.Assignment
 	for p := range health.Partitions(s) {
 		to := p.Target()
 		needsReplacement := lo.Some(p.Replicas, r.Brokers) || resumed && planner.Drain.IsShort(p)
 		if needsReplacement {
-			if to, err = replaceLeaving(p, planner); err != nil {
+			if dropsObservers {
+				to, err = withoutObservers(p, planner.Pool(p.Topic.Name), shapes[p.Topic.Name])
+			} else {
+				to, err = replaceLeaving(p, planner)
+			}
+			if err != nil {
 				return plan, advice.Refusef("nothing was moved, because %s cannot keep its layout: %w. %s", p.Name(), err,
 					r.remedy(&after, p.Topic.Name))
 			}
@@ -108,7 +127,14 @@ func (r DrainRequest) remedy(s *kafka.Snapshot, topic string) string {
 	if len(r.To) > 0 && lo.EveryBy(r.To, isObserver) && !lo.EveryBy(r.Brokers, isObserver) {
 		return "--to lists only observers, which cannot hold full replicas; specify another broker"
 	}
-	return "Start a new broker and pass it to --to, or first lower --replicas or --count of protect"
+	const replace = "Start a new broker and pass it to --to, or first "
+	switch others := lo.Without(s.BrokersWhere(s.Observers.ListOf(topic).Value.Contains), r.Brokers...); {
+	case len(others) > 0:
+		return replace + "lower --replicas or --count of protect"
+	case slices.ContainsFunc(r.Brokers, isObserver):
+		return replace + "take the steps that status shows, and then drain all observers together"
+	}
+	return replace + "demote the broker if it is a promoted observer"
 }
 
 // awaits reports whether a resumed drain must wait for the replica. An interrupted drain may have removed an offline

@@ -193,9 +193,12 @@ func Next(s *kafka.Snapshot, moves []Move) (next []kafka.Assignment, progress Pr
 			}
 		}
 
-		if problem := moveBlocker(p, m); problem != nil {
+		step := nextAssignment(p, m.To)
+		isSubmitted := slices.Equal(p.Target(), step)
+		resubmits := isSubmitted && p.AwaitsResubmission()
+		if problem := moveBlocker(p, m); problem != nil && !resubmits {
 			progress.Waiting = fmt.Sprintf("%s: %s", m, problem)
-		} else if step := nextAssignment(p, m.To); !slices.Equal(p.Target(), step) {
+		} else if !isSubmitted || resubmits {
 			next = append(next, kafka.Assignment{PartitionID: m.PartitionID, Replicas: step})
 		}
 	}

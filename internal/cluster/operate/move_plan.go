@@ -9,6 +9,7 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/layout"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs/outdir"
@@ -132,17 +133,25 @@ func (mp *MovePlanner) addSteps(plan *Plan, mover *Mover, r Reassignment) {
 		return moved, nil
 	}
 
-	if len(r.Preparation) > 0 {
+	store := func(name string, updates kafka.ConfigUpdates) {
+		plan.Add(name, func(ctx context.Context) error {
+			mover.Accepted = plan.Accepted
+			return mover.Configure(ctx, updates)
+		})
+	}
+
+	if len(r.Preparation) == 0 {
+		store("store the layout", r.Config)
+	} else {
+		// Without the layout, a resumed command would take the added replicas for part of the replication factor.
+		shapes, list := layout.Split(r.Config)
+		store("store the layout", shapes)
 		plan.Add("add the full replicas", func(ctx context.Context) error {
 			_, err := move(ctx, r.Preparation)
 			return err
 		})
+		store("change the observer list", list)
 	}
-
-	plan.Add("store the layout", func(ctx context.Context) error {
-		mover.Accepted = plan.Accepted
-		return mover.Configure(ctx, r.Config)
-	})
 
 	name := "remove leftover throttles"
 	if len(r.Moves) > 0 {
@@ -191,17 +200,29 @@ func writeBackup(path string, moves []Move) error {
 	return outdir.WriteFile(path, append(text, '\n'))
 }
 
-// Drain returns a plan that moves replicas until the brokers are empty, and then passes the final snapshot to the
-// callback. Kafka keeps placing new partitions on the brokers, so further rounds of moves may be needed. The given
-// Runner checks, confirms and runs those rounds.
+// Drained is the result of a drain.
+type Drained struct {
+	// Snapshot is the first one in which the brokers were empty.
+	Snapshot *kafka.Snapshot
+	// Settings says what became of the observer.* settings. It is empty if the cluster still has observers.
+	Settings string
+}
+
+// Drain returns a plan that moves replicas until the brokers are empty, and then passes the result to the callback.
+// Kafka keeps placing new partitions on the brokers, so further rounds of moves may be needed. The given Runner checks,
+// confirms and runs those rounds.
 func (mp *MovePlanner) Drain(
-	ctx context.Context, s *kafka.Snapshot, request DrainRequest, later Runner, drained func(*kafka.Snapshot),
+	ctx context.Context, s *kafka.Snapshot, request DrainRequest, later Runner, drained func(Drained),
 ) (*Plan, error) {
 	plan, moving, err := mp.drainRound(ctx, s, request)
 	if err != nil {
 		return nil, err
 	}
 	request.distributed = true
+	request.keepsObservers = !request.leaves(s)
+	if request.leaves(s) && len(deletionOfAll(s))+len(s.Observers.Union().IDs) > 0 {
+		plan.Risks = append(plan.Risks, leavingRisk)
+	}
 
 	plan.Add("move new partitions, and finish", func(ctx context.Context) error {
 		for {
@@ -210,7 +231,13 @@ func (mp *MovePlanner) Drain(
 				return err
 			}
 			if !moving && request.IsDone(now) {
-				drained(now)
+				result := Drained{Snapshot: now}
+				if request.leaves(now) {
+					if result.Settings, err = deleteSettings(ctx, mp.Client, now); err != nil {
+						return err
+					}
+				}
+				drained(result)
 				return nil
 			}
 

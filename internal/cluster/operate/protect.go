@@ -92,6 +92,7 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 		return out, err
 	}
 
+	planner.Before = s
 	planner.Prune(s)
 	// A plan that removes no replica must keep those on brokers that are being drained.
 	planner.Adjust = func(b *layout.Broker) { b.Leaving = b.Leaving && !r.AddOnly }

@@ -35,7 +35,7 @@ type Reassignment struct {
 	// Config is applied before the moves.
 	Config kafka.ConfigUpdates
 	Moves  []Move
-	// Preparation is the part of the moves that must be complete before Config is applied.
+	// Preparation is the part of the moves that must be complete before Config changes the observer list.
 	Preparation []Move
 	// Notes describe side effects and limits, one line each.
 	Notes []string

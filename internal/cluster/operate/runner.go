@@ -33,6 +33,8 @@ type Runner struct {
 	Progress func(name string, position, total int)
 	// Log receives each step at the debug level. It may be nil.
 	Log *slog.Logger
+	// Resubmits makes the runner call [Resubmit] after a plan, which may have changed the observer list.
+	Resubmits bool
 	// Record is filled in by the runner, except for DryRun, which the caller sets.
 	Record
 
@@ -118,12 +120,16 @@ const (
 // Run checks, prints, confirms and runs a plan that was made from the snapshot s. It stops at the first step that
 // fails. It returns false after an error or a dry run.
 func (r *Runner) Run(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, p *Plan) (done bool, err error) {
-	return r.RunLocal(ctx, ClusterOf(client, s), p, func() error {
+	done, err = r.RunLocal(ctx, ClusterOf(client, s), p, func() error {
 		if err := r.CheckPermissions(ctx, client, p.Needs); err != nil {
 			return err
 		}
 		return r.review(s, p)
 	})
+	if done && r.Resubmits {
+		r.completeReassignments(ctx, client, s)
+	}
+	return done, err
 }
 
 // RunLocal is like [Runner.Run], for a plan that changes a node's files instead of sending requests. It calls the given

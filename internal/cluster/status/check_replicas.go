@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/textutil"
 )
 
@@ -179,6 +180,23 @@ func checkReplicasMoving(f *facts) *Finding {
 	finding.explainPartitions(f.partitionsWhere(health.Partition.IsReassigning), "A reassignment of %s is in progress.")
 	finding.explainPartitions(f.partitionsWhere(hasThrottledCopy), "A throttled copy of %s is in progress.")
 	return ifExplained(finding)
+}
+
+// checkReassignmentStuck advises a demotion that changes no role, because every command ends with [operate.Resubmit].
+func checkReassignmentStuck(f *facts) *Finding {
+	moves := operate.Resubmissions(f.snapshot)
+	if len(moves) == 0 {
+		return nil
+	}
+
+	p, _ := health.Find(f.snapshot, moves[0].PartitionID)
+	targets := onBrokers(lo.Without(p.Target(), p.ISR...)...)
+	if f.snapshot.Observers.Own(p.Topic.Name).List.Stored {
+		targets.Topics = []string{p.Topic.Name}
+	}
+	names := lo.Map(moves, func(m operate.Move, _ int) string { return m.String() })
+	return aboutPartitions(names, "The reassignment of %s waits only for observers, and must be submitted again.").
+		advise(advice.Demote, targets, advice.Forecast{Effect: advice.CompletesReassignment})
 }
 
 func hasFailedDirectory(r fault) bool { return r.Cause == health.CauseLogDirectory }

@@ -95,6 +95,7 @@ var checks = [][]check{
 		{"observer-in-isr", Note, checkObserverInISR, noRestart},
 		{"protection-unknown", Unknown, checkProtectionUnknown, noRestart},
 		{"replicas-moving", Note, checkReplicasMoving, noRestart},
+		{"reassignment-stuck", Note, checkReassignmentStuck, noRestart},
 	},
 	recoveryStage: {
 		{"clients-held", Degraded, checkClientsHeld, noRestart},

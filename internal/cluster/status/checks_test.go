@@ -113,7 +113,8 @@ func TestChecks(t *testing.T) {
 			name:     "a throttle is not reported as leftover during a reassignment",
 			cluster:  caughtUp + "throttled=0:04 removing=3",
 			verdict:  status.OK,
-			findings: ids{"replicas-moving"},
+			findings: ids{"replicas-moving", "reassignment-stuck"},
+			advice:   kinds{advice.Demote},
 		},
 		{name: "no spare replica", cluster: noSpare, verdict: status.OK, advice: kinds{advice.Protect}},
 		{

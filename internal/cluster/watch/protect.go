@@ -64,12 +64,13 @@ func (p *protector) disconnect() {
 	}
 }
 
-// step removes the throttles of finished copies, and starts the copies for new topics. It never waits for a copy.
+// step removes the throttles of finished copies, completes reassignments that wait only for observers, and starts the
+// copies for new topics. It never waits for a copy.
 func (p *protector) step(ctx context.Context, s *kafka.Snapshot) {
 	ctx, cancel := context.WithTimeout(ctx, p.options.Timeout)
 	defer cancel()
 	ongoing := operate.Ongoing(s)
-	err := p.unthrottle(ctx, s, ongoing)
+	err := errors.Join(p.unthrottle(ctx, s, ongoing), p.resubmit(ctx, s))
 	if p.options.Protect {
 		err = errors.Join(err, p.protectNewTopics(ctx, s, ongoing))
 	}
@@ -110,6 +111,26 @@ func (p *protector) unthrottle(ctx context.Context, s *kafka.Snapshot, ongoing [
 		return fmt.Errorf("cannot remove the throttle: %w", err)
 	}
 	return p.commit(lo.Without(p.journal.copying, finished...), event{name: "unthrottled", topics: finished})
+}
+
+// resubmit completes the reassignments that a change of the observer list has left open.
+func (p *protector) resubmit(ctx context.Context, s *kafka.Snapshot) error {
+	moves := operate.Resubmissions(s)
+	if len(moves) == 0 || !p.journal.writable() {
+		return nil
+	}
+
+	plan := &operate.Plan{Needs: kafka.OnCluster(kafka.OpAlter)}
+	plan.Add("resubmit", func(ctx context.Context) error {
+		if err := p.commit(p.journal.copying, event{name: "resubmit", topics: topicsOf(moves), moves: moves}); err != nil {
+			return err
+		}
+		return operate.Resubmit(ctx, p.client, s, moves)
+	})
+	if err := runUnattended(ctx, p.client, s, plan); err != nil {
+		return fmt.Errorf("cannot complete the reassignment of %s: %w", textutil.JoinFirst(topicsOf(moves)), err)
+	}
+	return nil
 }
 
 func (p *protector) protectNewTopics(ctx context.Context, s *kafka.Snapshot, ongoing []operate.Move) error {

@@ -109,6 +109,48 @@ var protectRules = map[string]func(f *fixture){
 		f.CreateTopic("new", 2, []int32{1, 2, 3})
 		require.False(f, f.throttled())
 	},
+	"a topic from a promotion gets its full replicas when the offline broker returns": func(f *fixture) {
+		f.CreateTopic("placed", 1, []int32{1, 2, 4})
+		f.SetTopicConfig("placed", "min.insync.replicas", "1")
+		f.Kill(3)
+		f.Unregister(3) // as with ZooKeeper, only the assignments show the broker
+		f.scans(3)
+		f.Start(3)
+		f.scans(3)
+		require.Equal(f, []int32{1, 2, 3, 4}, f.Partition("placed", 0).Replicas)
+		f.AddPartitions("placed", []int32{4, 1, 2})
+		f.scans(3)
+		require.Equal(f, []int32{1, 2, 3, 4}, slices.Sorted(slices.Values(f.Partition("placed", 1).Replicas)))
+	},
+	"the last observers are not added again, during their drain or after it": func(f *fixture) {
+		f.scans(3)
+		m := f.mover()
+		r, err := operate.PlanDrain(m.Before, operate.DrainRequest{Brokers: []int32{4, 5}})
+		require.NoError(f, err)
+		require.NoError(f, m.Configure(f.Context(), r.Config))
+		for _, move := range r.Moves {
+			require.NoError(f, f.Reassign(move.Topic, move.Partition, move.To...))
+			f.scans(1)
+		}
+		for key := range f.Defaults() {
+			r.Config[key] = nil
+		}
+		require.NoError(f, m.Client.UpdateObservers(f.Context(), r.Config))
+		f.scans(3)
+		f.requireReplicas("new", 3)
+		require.Empty(f, f.Defaults())
+	},
+	"a reassignment that waits only for an observer is completed": func(f *fixture) {
+		f.Kill(4)
+		f.SetDefault(idsKey, "5")
+		require.NoError(f, f.Reassign("orders", 0, 1, 2, 4))
+		f.SetDefault(idsKey, "4,5")
+		f.requireReplicas("orders", 4)
+		f.options.Protect = false
+		f.restart()
+		f.scans(1)
+		f.requireReplicas("orders", 3)
+	},
 	"off by default": func(f *fixture) {
 		f.watch(f.journal, options)
 		f.scans(2)

@@ -179,7 +179,7 @@ func (w *Watcher) inspect(ctx context.Context) (s *kafka.Snapshot, err error) {
 // startProtector hands the snapshot to the protector, which must be idle.
 func (w *Watcher) startProtector(ctx context.Context, s *kafka.Snapshot) {
 	p := w.protector
-	if !w.options.Protect && len(w.journal.copying) == 0 {
+	if !w.options.Protect && len(w.journal.copying) == 0 && len(operate.Resubmissions(s)) == 0 {
 		return
 	}
 
