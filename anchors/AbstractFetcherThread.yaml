@@ -1,5 +1,10 @@
 file: core/src/main/scala/kafka/server/AbstractFetcherThread.scala
 anchors:
+- hunk: epoch-ends/declare
+  before: "private def doTruncate("
+- hunk: epoch-ends
+  in: "private def maybeTruncateToEpochEndOffsets("
+  before: "val fetchOffsets ="
 - hunk: salvage-wait/declare
   before: "private def doTruncate("
 - hunk: salvage-wait

@@ -5,7 +5,7 @@ anchors:
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
   older: [{releases: "<4.2", from: .asScala.map(_.toInt), to: ""}]
-- hunk: isr-hold/declare
+- hunk: isr-rules
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
 - hunk: isr

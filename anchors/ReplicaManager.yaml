@@ -31,9 +31,9 @@ anchors:
   after: "private[server] val GaugeMetricNames = Set("
 - hunk: write-gate-state
   after: "metricsGroup.newGauge(ProducerIdCountMetricName"
-- hunk: state/node
+- hunk: state-registry
   after: "metricsGroup.newGauge(ProducerIdCountMetricName"
-- hunk: state/remove
+- hunk: state-registry/remove
   after: "def removeMetrics("
 - hunk: config-static
   before: "metricsGroup.newGauge(LeaderCountMetricName"

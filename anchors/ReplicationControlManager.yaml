@@ -1,15 +1,14 @@
 file: metadata/src/main/java/org/apache/kafka/controller/ReplicationControlManager.java
 import:
-- org.apache.kafka.metadata.observer.ObserverIsr
+- org.apache.kafka.metadata.observer.ObserverConfig
 - org.apache.kafka.metadata.observer.ObserverPlacement
-- org.apache.kafka.metadata.observer.ObserverPromotion
 - org.apache.kafka.metadata.observer.ObserverProposal
 - org.apache.kafka.metadata.observer.ObserverReplicas
 - org.apache.kafka.metadata.observer.ObserverRoles
 - org.apache.kafka.metadata.placement.ReplicaPlacer
 modes: [kraft]
 anchors:
-- hunk: controller-config
+- hunk: config-cache
   before: "private static PartitionRegistration buildPartitionRegistration("
 - hunk: controller-config/topic
   in: "ControllerResult<AlterPartitionResponseData> alterPartition("
@@ -42,7 +41,7 @@ anchors:
 - hunk: isr-check
   in: "private Errors validateAlterPartitionData("
   before: "if (!ineligibleReplicas.isEmpty("
-- hunk: isr-hold/controller
+- hunk: placer
   before: "private static PartitionRegistration buildPartitionRegistration("
 - hunk: leader-preferred
   in: "ApiError electLeader("
@@ -71,9 +70,9 @@ anchors:
 - hunk: placement
   before: "private static PartitionRegistration buildPartitionRegistration("
   older: [{releases: "<3.7", from: "(replicas, cluster)", to: "(replicas)"}]
-- hunk: placement/call
+- hunk: placer/call
   at: "TopicAssignment topicAssignment = clusterControl"
   replace: "clusterControl.replicaPlacer()"
-- hunk: placement/call
+- hunk: placer/call
   at: "partitionAssignments = clusterControl"
   replace: "clusterControl.replicaPlacer()"

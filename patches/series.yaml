@@ -26,28 +26,52 @@ layers:
     The meaning of the ISR is unchanged: each member has all committed
     records. With an empty list, the same replicas join and lead as before.
 
-    Each node reads the list from its file observer.ids. The leader admits
-    an observer only if the other replicas are fewer than
-    min.insync.replicas. A reassignment that only adds observers completes
-    immediately. The new observers would otherwise pass through the ISR,
-    where writes wait for them.
+    Leaders and controllers must agree on who is an observer, so the list is
+    the dynamic cluster default observer.broker.ids. A broker applies it
+    before it starts replica fetchers. The KRaft controller reads it from
+    its own state, because the published image can lag behind. Invalid keys
+    and values are rejected, as are legacy AlterConfigs requests that would
+    delete them by accident.
 
-    The files can differ. The KRaft controller therefore applies the
-    leader's rules to its own list, and rejects the addition of an observer
-    with INELIGIBLE_REPLICA. A leader backs off if a follower is rejected
-    repeatedly. It does so even without a list, as its file may be missing.
-    The controller logs at most one of these rejections per minute.
+    By default, the leader admits an observer only if the other replicas are
+    fewer than min.insync.replicas. With observer.promotion, it also does so
+    while the ISR is too small. This is an ordinary ISR expansion, so it
+    cannot lose a record. A full replica that returns often drops out again,
+    so these observers stay for replica.lag.time.max.ms after its return.
+
+    New partitions get their requested replicas on the other brokers, if
+    there are enough of them. A reassignment that only adds observers
+    completes immediately. The new observers would otherwise pass through
+    the ISR, where writes wait for them.
+
+    After a power loss or a disk replacement, a leader can lack acknowledged
+    records, of which an observer has the last copy. An observer therefore
+    stops fetching instead of truncating below its high watermark.
+
+    While no list is stored, each node reads one from its file observer.ids.
+    The files can differ. The KRaft controller therefore rejects the
+    addition of a replica that its own file lists with INELIGIBLE_REPLICA,
+    and logs at most one rejection per minute. A leader backs off if a
+    follower is rejected repeatedly. It does so even without a list, as its
+    file may be missing.
   classes: [ObserverIds, ObserverList, ObserverRoles, ObserverIsr, ObserverProposal, ObserverBackoff]
   hooks:
+  - config
+  - config-check
+  - config-type
+  - controller-config
   - isr
   - isr-admission
   - isr-check
   - isr-check-min-isr
   - isr-backoff
   - hw-wait
+  - isr-hold
   - isr-eviction
   - isr-prompt-eviction
   - delete-records
+  - epoch-ends
+  - placer
   - initial-isr
   - leader
   - leader-preferred
@@ -55,6 +79,9 @@ layers:
   - reassignment
   - reassignment-add
   - reassignment-cancel
+  - zk-config
+  - zk-config-check
+  - zk-placement
   - zk-initial-isr
   - zk-notify
   - zk-leader
@@ -65,7 +92,7 @@ layers:
   - zk-reassignment-add
 
 - name: upstream-fixes
-  subject: Fix defects in the handling of eligible leader replicas
+  subject: Fix defects of eligible leader replicas and controller changes
   message: |
     These defects exist without observers, but operating observers changes
     assignments and min.insync.replicas, which exposes them.
@@ -75,7 +102,11 @@ layers:
     later keeps a broker from registering. Replaying that record after a
     topic was deleted keeps a node from starting. Each fix is applied only
     to the Kafka versions that need it.
-  hooks: [elr-assignment, elr-index, elr-deleted-topic]
+
+    If the active controller is lost without closing its connections, a
+    broker keeps sending to it for controller.socket.timeout.ms, which
+    delays a promotion. Disconnect as soon as its successor is known.
+  hooks: [elr-assignment, elr-index, elr-deleted-topic, controller-switch]
 
 - name: visibility
   subject: Report the observers, and their lag
@@ -85,62 +116,42 @@ layers:
 
     State that tools need is reported as read-only entries in the broker's
     answer to DescribeConfigs, which avoids a new request type. The first
-    entries are the profile of the patch, the list in observer.ids, and why
-    that file cannot be read.
-  classes: [ObserverState]
+    entries are the profile of the patch, the list in observer.ids, why that
+    file cannot be read, and the replicas that have stopped fetching.
   hooks: [lag, under-replicated, gauges, state]
 
 - name: configuration
-  subject: Configure observers through dynamic cluster defaults
+  subject: Configure observers by rack and by topic
   message: |
-    Leaders and controllers must agree on who is an observer, which a file
-    on every node cannot ensure. Store the list, by broker id or rack, and
-    all other observer.* settings as dynamic cluster defaults. The file
-    remains as a fallback.
+    Accept racks in the observer list, the settings of the later commits,
+    and overrides of each setting for a topic. Let the later commits register
+    more state for DescribeConfigs.
 
     Overrides for a topic are cluster defaults too. An unpatched controller
     would reject every change to a topic with an unknown config, which would
     prevent a rollback.
-
-    A broker applies the settings before it starts replica fetchers. The
-    KRaft controller reads them from its own state, because the published
-    image can lag behind. Invalid keys and values are rejected, as are
-    legacy AlterConfigs requests that would delete them by accident.
-  classes: [ObserverConfig, ObserverReplicas, ObserverSettings, ObserverNotes, ObserverReleases]
-  hooks:
-  - config
-  - config-cache
-  - config-check
-  - config-describe
-  - config-static
-  - config-type
-  - controller-config
-  - zk-config
-  - zk-config-check
+  classes: [ObserverConfig, ObserverReplicas, ObserverSettings, ObserverNotes, ObserverReleases, ObserverState]
+  hooks: [config-cache, config-describe, config-static, state-registry]
 
 - name: promotion
-  subject: Promote observers while the ISR is too small
+  subject: Promote an observer for each rack that has left the ISR
   message: |
-    Promoting an observer manually takes minutes, during which acks=all
-    writes fail. With observer.promotion, the leader admits a caught-up
-    observer as soon as the ISR is smaller than min.insync.replicas, or than
-    the number of full replicas. This is an ordinary ISR expansion, so it
-    cannot lose a record.
-
-    A full replica that returns often drops out again. Promoted observers
-    therefore stay for replica.lag.time.max.ms after its return.
+    In a stretched cluster, the first observer that restores the size of the
+    ISR may be in the leader's own rack. While observer.promotion asks for
+    observers, also admit one whose rack has a full replica, but no member
+    of the ISR.
   classes: [ObserverPromotion]
-  hooks: [isr-hold]
+  hooks: [isr-rules]
 
 - name: placement
   subject: Place full replicas first, and observers last
   message: |
-    The replica placer treats all brokers alike, so a new partition can get
-    too few full replicas, or no observer. Run the placer once on the
-    brokers of each kind. observer.count divides the replication factor
-    between the two.
+    A new partition gets no observer while there are enough other brokers.
+    Run the placer once on the brokers of each kind instead. observer.count
+    divides the replication factor between the two, and an added partition
+    gets as many observers as the topic's first one.
   classes: [ObserverPlacement]
-  hooks: [placement, zk-placement]
+  hooks: [placement]
 
 - name: reads
   subject: Let a caught-up observer serve consumers, and fetch unthrottled
@@ -151,11 +162,11 @@ layers:
   hooks: [throttle, read-replica]
 
 - name: truncation-guard
-  subject: Keep committed records that the leader has lost
+  subject: Save the records that the leader has lost
   message: |
     After a power loss, a disk replacement or an unclean election, a leader
-    can lack acknowledged records. An observer may then hold the last copy,
-    and would truncate it to match the leader.
+    can lack acknowledged records. So far, only an observer keeps them, and
+    only if its high watermark shows that they were committed.
 
     Before a replica truncates records that may have been acknowledged, it
     now saves them as files in its log directory. An observer that would

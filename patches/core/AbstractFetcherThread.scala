@@ -1,6 +1,15 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's AbstractFetcherThread.scala; see anchors/AbstractFetcherThread.yaml.
 
+// region epoch-ends/declare: the leader's answers from which the last truncations were computed
+protected var leaderEpochEnds: Map[TopicPartition, EpochEndOffset] = Map.empty
+
+// endregion
+
+// region epoch-ends: an observer needs the leader's answer to tell compaction from a loss of records
+leaderEpochEnds = fetchedEpochs
+// endregion
+
 // region salvage-wait/declare: a subclass returns false to postpone a truncation, and the fetcher asks again later
 protected def isReadyToTruncate(topicPartition: TopicPartition, state: OffsetTruncationState): Boolean = true
 

@@ -1,15 +1,25 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's AdminZkClient.scala; see anchors/AdminZkClient.yaml.
 
-// region zk-placement/helper: returns the non-observer brokers, or all brokers if there are too few non-observers
-def placeable(brokers: Seq[BrokerMetadata], replicationFactor: Int): Seq[BrokerMetadata] = {
-  val fullBrokers = brokers.filterNot(broker => ObserverReplicas.ofCluster.contains(broker.id))
-  if (fullBrokers.size < replicationFactor) brokers else fullBrokers
+// region zk-placement/helper: observer brokers only get the replicas for which there are no other brokers
+// A new partition needs as many full replicas as "expected" has non-observers. If too few of the other brokers are
+// running, Kafka rejects the request, as it would without observers.
+def placeable(live: Seq[BrokerMetadata], replicationFactor: Int, expected: => Seq[Int]): Seq[BrokerMetadata] = {
+  val observers = ObserverReplicas.ofCluster
+  val (listed, others) = live.partition(broker => observers.contains(broker.id))
+  val added = listed.take(replicationFactor - others.size)
+  if (added.isEmpty || others.size < expected.count(!observers.contains(_))) others else others ++ added
+}
+
+/** ZooKeeper has no registrations of stopped brokers, so they are found in the assignments of all topics. */
+def knownBrokers(live: Seq[BrokerMetadata]): Seq[Int] = {
+  val assignments = zkClient.getReplicaAssignmentForTopics(zkClient.getAllTopicsInCluster().toSet)
+  (live.map(_.id) ++ assignments.values.flatten).distinct
 }
 
 // endregion
 
-// region zk-placement/new-partitions: partitions that are added to a topic avoid observer brokers
+// region zk-placement/new-partitions: an added partition gets at least as many full replicas as the first
 placeable(allBrokers,
-  existingAssignmentPartition0.size)
+  existingAssignmentPartition0.size, existingAssignmentPartition0)
 // endregion

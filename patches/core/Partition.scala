@@ -33,10 +33,10 @@ private class IsrView extends ObserverIsr.Leader {
   override def isCaughtUp(replicaId: Int): Boolean = isFollowerCaughtUp(replicaId)
 }
 
-private val observerBackoff = new ObserverBackoff(() => time.hiResClockMs)
+private val observerBackoff = new ObserverBackoff
 
 private def mayJoinIsr(replicaId: Int): Boolean =
-  observerIsr.mayJoin(observerRoles, replicaId) && !observerBackoff.delays(replicaId, partitionEpoch)
+  observerIsr.mayJoin(observerRoles, replicaId) && !observerBackoff.delays(replicaId, partitionEpoch, time.hiResClockMs)
 
 private def isFollowerCaughtUp(replicaId: Int): Boolean = leaderLogIfLocal.exists { log =>
   !isFollowerOutOfSync(replicaId, log.logEndOffset, time.milliseconds(), replicaLagTimeMaxMs)
@@ -46,7 +46,7 @@ private def isFollowerCaughtUp(replicaId: Int): Boolean = leaderLogIfLocal.exist
 
 // region isr/demotion: removes unneeded observers from the ISR; with handOver, an observer also resigns as leader
 def maybeDemoteObservers(handOver: Boolean): Unit = {
-  def surplus = observerIsr.surplus(observerRoles).toSet
+  def surplus = observerIsr.surplus(observerRoles, time.hiResClockMs).toSet
   def isDue = isLeader && (surplus.nonEmpty || handOver && observerIsr.shouldHandOver(observerRoles))
   def prepare(): Option[PendingShrinkIsr] = partitionState match {
     case currentState: CommittedPartitionState if isDue =>
@@ -78,9 +78,13 @@ ObserverProposal.addMinIsr(brokerState, new IsrView().minIsr)
 // region isr-backoff: do not propose a rejected follower again at every fetch, and log only its first rejection
 proposedIsrState match {
   case expansion: PendingExpandIsr =>
-    if (observerBackoff.onRejected(expansion.newInSyncReplicaId, partitionEpoch)) return false
+    if (observerBackoff.onRejected(expansion.newInSyncReplicaId, partitionEpoch, time.hiResClockMs)) return false
   case _ =>
 }
+// endregion
+
+// region isr-hold: keep promoted observers in the ISR for a while after a full replica rejoins
+observerIsr.onJoin(observerRoles, newInSyncReplicaId, time.hiResClockMs + replicaLagTimeMaxMs)
 // endregion
 
 // region isr-prompt-eviction: remove an unneeded observer from the ISR now, so that acks=all stops waiting for it
@@ -123,14 +127,9 @@ UPSTREAM -
 
 // Layer: promotion
 
-// region isr-hold/declare: ObserverPromotion decides who may be in the ISR
-private val observerIsr =
-  new ObserverPromotion(localBrokerId, new IsrView, () => time.hiResClockMs, replicaLagTimeMaxMs)
+// region isr-rules: ObserverPromotion decides who may be in the ISR
+private val observerIsr = new ObserverPromotion(localBrokerId, new IsrView)
 
-// endregion
-
-// region isr-hold: keep promoted observers in the ISR for a while after a full replica rejoins
-observerIsr.onJoin(observerRoles, newInSyncReplicaId)
 // endregion
 
 // Layer: truncation-guard
@@ -158,6 +157,9 @@ if (isNewLeaderEpoch) leaderAnsweredMs = time.hiResClockMs
 // region succession/declare: the replica fetcher consults these before it truncates the log
 val truncationGuard = new ObserverTruncationGuard
 val savedRecords = new ObserverSavedRecords(topicPartition)
+
+/** The value of observer.state.diverged.TOPIC-PARTITION, while this replica is stopped. */
+def divergence: Option[String] = Option(truncationGuard.stop).map(stop => stop.describe(tailOf(stop)))
 
 // endregion
 

@@ -2,7 +2,6 @@
 // Hunks for upstream's ReplicaFetcherThread.scala; see anchors/ReplicaFetcherThread.yaml.
 
 // region divergence: asks the leader where an observer's log diverges, before the fetcher takes its lock
-private var leaderEpochEnds = Map.empty[TopicPartition, Long]
 private var divergenceOffsets = Map.empty[TopicPartition, Long]
 
 override protected def examineDivergence(
@@ -13,7 +12,6 @@ override protected def examineDivergence(
     .flatMap(replicaMgr.onlinePartition(_).filter(_.isObserver(brokerConfig.brokerId)))
     .map(partition => (partition, partition.topicPartition, partition.getLeaderEpoch))
 
-  leaderEpochEnds = answers.map { case (tp, answer) => tp -> answer.endOffset }.toMap
   divergenceOffsets = observed.flatMap { case (_, tp, _) => divergenceOffset(tp, answers(tp)).map(tp -> _) }.toMap
 
   observed.collect {
@@ -58,7 +56,7 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   // Check the failover's recorded offset, because the local high watermark can be seconds old after a crash.
   val awaitsSalvage = partition.isObserver(brokerConfig.brokerId) && partition.lostFrom(lastEpoch) < log.logEndOffset
   // Compaction can remove all records of an epoch, so the leader can lack an epoch without having lost data.
-  val explainedByCompaction = log.config.compact && leaderEpochEnds.get(tp).exists(_ >= log.highWatermark)
+  val explainedByCompaction = log.config.compact && leaderEpochEnds.get(tp).exists(_.endOffset >= log.highWatermark)
   def report = lastResponse.get(tp).filter(FetchResponse.isDivergingEpoch).map(ObserverLineage.reportIn).orNull
   def verdict = partition.lineage.judge(report, state.offset, epoch => {
     val end = endOffsetForEpoch(tp, epoch)

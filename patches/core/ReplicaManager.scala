@@ -15,7 +15,7 @@ onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 
 // region gauges/names: these gauges are removed with the others on shutdown
 "ObserverCount", "ObserverInIsrCount", "ObserverCaughtUpCount", "ObserverMaxLagRecords", "ObserverMaxLagMs",
-"ObserverListedInFile", "ObserverPatchGeneration",
+"ObserverDivergedCount", "ObserverListedInFile", "ObserverPatchGeneration",
 // endregion
 
 // region gauges: a leader reports the observers of its partitions
@@ -28,21 +28,24 @@ metricsGroup.newGauge("ObserverCaughtUpCount",
   () => mapObservers((partition, id) => id == localBrokerId || partition.isCaughtUpObserver(id)).count(identity))
 metricsGroup.newGauge("ObserverMaxLagRecords", () => mapObservers(_.lagRecords(_)).foldLeft(0L)(math.max))
 metricsGroup.newGauge("ObserverMaxLagMs", () => mapObservers(_.lagMs(_)).foldLeft(0L)(math.max))
-metricsGroup.newGauge("ObserverListedInFile", () => if (ObserverState.isListedInFile(config.brokerId)) 1 else 0)
+metricsGroup.newGauge("ObserverDivergedCount", () => onlinePartitionsIterator.count(_.divergence.isDefined))
+metricsGroup.newGauge("ObserverListedInFile", () => if (ObserverIds.last.contains(config.brokerId)) 1 else 0)
 metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
 
 // endregion
 
-// region state/node: tools read the profile and the observer.ids file from each broker
+// Layer: configuration
+
+// region state-registry: tools read the profile, the observer.ids file and the stopped replicas from each broker
 ObserverState.register(config.brokerId, "node", entries => ObserverState.describeNode(entries))
+ObserverState.register(config.brokerId, "diverged", entries =>
+  onlinePartitionsIterator.foreach(partition => partition.divergence.foreach(entries.add(partition.topicPartition, _))))
 
 // endregion
 
-// region state/remove: a broker that shuts down no longer reports its state
+// region state-registry/remove: a broker that shuts down no longer reports its state
 ObserverState.unregister(config.brokerId)
 // endregion
-
-// Layer: configuration
 
 // region config-static: all nodes must agree on the observers, so they cannot be configured per node
 if (ObserverConfig.hasObserverKey(config.originalsFromThisConfig.keySet))
@@ -68,24 +71,19 @@ if (replicaId == FetchRequest.CONSUMER_REPLICA_ID && partition.sendsConsumersToL
   return partition.leaderReplicaIdOpt
 // endregion
 
-// region guard-state/names: these gauges are removed with the others on shutdown
-"ObserverDivergedCount", "ObserverSavedBytes",
+// region guard-state/names: this gauge is removed with the others on shutdown
+"ObserverSavedBytes",
 // endregion
 
-// region guard-state: a broker reports its diverged logs, and the bytes in each saved file
+// region guard-state: a broker reports the bytes in each saved file, and since when elections were clean
 private def savedFiles: Iterable[File] = config.logDirs.asScala
   .map(new File(_).getAbsoluteFile)
   .filterNot(dir => logDirFailureChannel.hasOfflineLogDir(dir.getPath))
   .flatMap(ObserverSavedRecords.list(_).asScala)
 
-metricsGroup.newGauge("ObserverDivergedCount", () => onlinePartitionsIterator.count(_.truncationGuard.isStopped))
 metricsGroup.newGauge("ObserverSavedBytes", () => savedFiles.map(_.length).sum)
 ObserverState.register(config.brokerId, "saved", entries =>
   savedFiles.foreach(file => entries.add(ObserverSavedRecords.nameOf(file), file.length)))
-ObserverState.register(config.brokerId, "diverged", entries => onlinePartitionsIterator.foreach { partition =>
-  val stop = partition.truncationGuard.stop
-  if (stop != null) entries.add(partition.topicPartition, stop.describe(partition.tailOf(stop)))
-})
 ObserverState.register(config.brokerId, ObserverState.CLEAN_SINCE, entries => onlinePartitionsIterator
   .filter(partition => partition.truncationGuard.cleanSinceEpoch < partition.getLeaderEpoch)
   .foreach(partition => entries.add(partition.topicPartition, partition.truncationGuard.cleanSinceEpoch)))

@@ -3,7 +3,7 @@
 
 // region zk-placement: new topics avoid observer brokers
 adminZkClient.placeable(UPSTREAM.toSeq,
-  resolvedReplicationFactor.toInt)
+  resolvedReplicationFactor.toInt, adminZkClient.knownBrokers(brokers.toSeq))
 // endregion
 
 // region zk-config-check: reject invalid observer configs when they are set

@@ -50,7 +50,8 @@ public final class ObserverConfig {
     final Map<String, String> configs;
 
     /**
-     * Ignores invalid keys and values, which an unpatched controller may have accepted.
+     * An unpatched controller may have accepted anything. Invalid keys are ignored, and a setting with an invalid value
+     * keeps the value that this node has last applied, so that no replica changes its role.
      *
      * @param configs all cluster defaults
      * @param brokers the registrations by id, which are looked up when needed; null in ZooKeeper mode
@@ -60,10 +61,13 @@ public final class ObserverConfig {
         this.configs = configs;
         scopes = new HashMap<>();
         used = EnumSet.noneOf(Setting.class);
-        configs.forEach((key, value) -> {
+        configs.forEach((key, stored) -> {
             Matcher parts = KEY.matcher(key);
-            if (parts.matches() && problem(key, value, brokers != null) == null) {
-                Setting setting = Setting.of(parts.group(2));
+            if (!parts.matches()) return;
+            Setting setting = Setting.of(parts.group(2));
+            String value = setting.problem(stored) == null ? stored
+                : current.scopes.getOrDefault(scopeOf(parts), Collections.emptyMap()).get(setting);
+            if (value != null && problem(key, value, brokers != null) == null) {
                 scopes.computeIfAbsent(scopeOf(parts), name -> new EnumMap<>(Setting.class)).put(setting, value);
                 if (!value.equals(String.valueOf(ObserverSettings.OFF))) used.add(setting);
             }

@@ -19,47 +19,31 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /** Polls the observer.ids file, which lists the observer brokers. A failed read keeps the previous ids. */
-final class ObserverIds {
+public final class ObserverIds {
     static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
     private static final String IDS_VARIABLE = "KAFKA_OBSERVER_BROKER_IDS";
     private static final Path FILE =
         Paths.get(System.getenv().getOrDefault("KAFKA_OBSERVER_IDS_FILE", "/opt/kafka/observer.ids"));
     private static final long INTERVAL_MS = 300;
     private static final long BLOCKED_MS = 3000;
-    private static final long WATCHDOG_INTERVAL_MS = 5000;
     private static final int READS = 8;
     private static final long MAX_BYTES = 1 << 20;
 
     /** The current ids. The set is replaced only when they change, so callers can compare it by identity. */
-    static volatile Set<Integer> last = readVariable();
+    public static volatile Set<Integer> last = readVariable();
     private static volatile String problem = "";
     private static volatile boolean hasReadFile;
     private static final Deque<Set<Integer>> RECENT = new ArrayDeque<>();
     private static String lastMessage;
-    private static final Watchdog WATCHDOG = new Watchdog();
+    /** When the ongoing read counts as blocked. */
+    private static volatile long deadlineMs = Long.MAX_VALUE;
 
     static {
-        KafkaScheduler scheduler = new KafkaScheduler(2, true, "observer-ids-");
+        KafkaScheduler scheduler = new KafkaScheduler(1, true, "observer-ids-");
         scheduler.startup();
-        scheduler.schedule("observer-ids-watchdog", WATCHDOG, WATCHDOG_INTERVAL_MS, WATCHDOG_INTERVAL_MS);
+        LOG.info("Reading {}. If this node does not continue to start, check that file system.", FILE);
         read();
         scheduler.schedule("observer-ids", ObserverIds::read, INTERVAL_MS, INTERVAL_MS);
-    }
-
-    /** Reports a blocked read. It copies LOG and FILE, which other threads cannot access until the first read ends. */
-    private static final class Watchdog implements Runnable {
-        private final Logger log = LOG;
-        private final Path file = FILE;
-        /** When the ongoing read counts as blocked. */
-        private volatile long deadlineMs = Long.MAX_VALUE;
-
-        @Override
-        public void run() {
-            if (Time.SYSTEM.hiResClockMs() > deadlineMs) {
-                log.warn("Reading {} is blocked. Check its file system. Until the read returns, a starting node " +
-                    "waits, and a running node keeps its observer list.", file);
-            }
-        }
     }
 
     /** Whether this node has a list, even one that an operator has emptied to promote all observers. */
@@ -69,7 +53,7 @@ final class ObserverIds {
 
     /** Returns why the file cannot be read, or an empty string. A node needs no file until it gets its first list. */
     static String problem() {
-        return Time.SYSTEM.hiResClockMs() > WATCHDOG.deadlineMs ? "the read is blocked" : problem;
+        return Time.SYSTEM.hiResClockMs() > deadlineMs ? "the read is blocked" : problem;
     }
 
     private static Set<Integer> readVariable() {
@@ -83,12 +67,12 @@ final class ObserverIds {
     }
 
     private static synchronized void read() {
-        WATCHDOG.deadlineMs = Time.SYSTEM.hiResClockMs() + BLOCKED_MS;
+        deadlineMs = Time.SYSTEM.hiResClockMs() + BLOCKED_MS;
         boolean isAbsent = isAbsent(FILE.toFile().getAbsoluteFile());
         String failure = isAbsent ? "no such file" : apply();
         problem = isAbsent && !hasReadFile ? "" : failure;
         log("Observer ids from " + FILE + ": " + last + (failure.isEmpty() ? "" : ": " + failure));
-        WATCHDOG.deadlineMs = Long.MAX_VALUE;
+        deadlineMs = Long.MAX_VALUE;
     }
 
     /** Like Files.notExists, which throws an exception internally, this is false if a directory cannot be searched. */
@@ -100,7 +84,7 @@ final class ObserverIds {
     private static String apply() {
         try {
             if (Files.size(FILE) > MAX_BYTES || !Files.isRegularFile(FILE)) return "not a regular file of at most 1 MB";
-            Set<Integer> ids = parse(decode(Files.readAllBytes(FILE)));
+            Set<Integer> ids = parse(new String(Files.readAllBytes(FILE), StandardCharsets.UTF_8));
             // A read may see a partly written file, so remove a broker only when all recent reads have omitted it.
             if (RECENT.isEmpty() && ids.isEmpty()) RECENT.add(last);
             RECENT.add(ids);
@@ -121,11 +105,6 @@ final class ObserverIds {
         if (problem.isEmpty()) LOG.info(message);
         else if (hasReadFile) LOG.warn("{}. This node keeps its list.", message);
         else LOG.error("{}. Until the file is repaired, all other brokers can join the ISR and become leaders.", message);
-    }
-
-    private static String decode(byte[] content) {
-        boolean isUtf16 = new String(content, StandardCharsets.ISO_8859_1).matches("(?s)(\\xff\\xfe|\\xfe\\xff).*");
-        return new String(content, isUtf16 ? StandardCharsets.UTF_16 : StandardCharsets.UTF_8);
     }
 
     private static Set<Integer> parse(String text) {

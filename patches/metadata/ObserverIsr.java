@@ -1,6 +1,8 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
+import org.apache.kafka.metadata.Replicas;
+
 import java.util.Arrays;
 import java.util.function.IntPredicate;
 
@@ -18,10 +20,11 @@ public class ObserverIsr {
         boolean isCaughtUp(int brokerId);
     }
 
-    private static final int[] NOBODY = {};
-
     final Leader leader;
     private final int leaderId;
+    /** The observers that stay in the ISR until heldUntilMs, unless the operator changes their roles. */
+    private volatile int[] held = Replicas.NONE;
+    private volatile long heldUntilMs;
 
     public ObserverIsr(int leaderId, Leader leader) {
         this.leaderId = leaderId;
@@ -36,10 +39,25 @@ public class ObserverIsr {
         return !roles.topic.contains(leaderId) || leader.isCaughtUp(follower);
     }
 
+    /**
+     * Call before a follower joins the ISR. If the follower is a returning full replica, promoted observers stay in the
+     * ISR until holdUntilMs on a monotonic clock, in case that replica drops out again.
+     */
+    public void onJoin(ObserverRoles roles, int follower, long holdUntilMs) {
+        int wanted = roles.wantedIsrSize(leader.minIsr());
+        boolean isInOutage = wanted != ObserverRoles.ALL && countFullInIsr(roles, id -> true) < wanted;
+        if (roles.isObserver(follower) || !isInOutage) return;
+
+        heldUntilMs = holdUntilMs;
+        held = roles.observers();
+    }
+
     /** Returns the followers to demote: all observers in the ISR, once it is large enough without them. */
-    public int[] surplus(ObserverRoles roles) {
+    public int[] surplus(ObserverRoles roles, long nowMs) {
         int fullReplicas = countFullInIsr(roles, id -> id == leaderId || leader.isCaughtUp(id));
-        if (keepsObservers(roles, fullReplicas)) return NOBODY;
+        boolean isHeld = Arrays.equals(held, roles.observers()) && nowMs < heldUntilMs;
+        int needed = Math.max(leader.minIsr(), roles.wantedIsrSize(leader.minIsr()));
+        if (isHeld || fullReplicas < needed) return Replicas.NONE;
 
         return Arrays.stream(roles.observers()).filter(id -> id != leaderId && leader.isInIsr(id)).toArray();
     }
@@ -52,17 +70,7 @@ public class ObserverIsr {
 
     /** Whether an observer that has caught up may join the ISR. */
     boolean admits(ObserverRoles roles, int observer) {
-        return writesDependOnObservers(roles);
-    }
-
-    /** Whether observers stay in an ISR that has this many caught-up full replicas. */
-    boolean keepsObservers(ObserverRoles roles, int fullReplicas) {
-        return fullReplicas < leader.minIsr() || writesDependOnObservers(roles);
-    }
-
-    /** Whether the assignment has too few full replicas to ever accept an acks=all write. */
-    boolean writesDependOnObservers(ObserverRoles roles) {
-        return roles.fullReplicas() < leader.minIsr();
+        return leader.isrSize() < roles.wantedIsrSize(leader.minIsr());
     }
 
     private int countFullInIsr(ObserverRoles roles, IntPredicate condition) {

@@ -1,6 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
+import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -11,6 +12,9 @@ import java.util.stream.Collectors;
  * {@link ObserverReplicas} says where the list comes from, and {@link ObserverRoles} applies it to a partition.
  */
 public abstract class ObserverList {
+    /** Matches the values of observer.promotion; see {@link ObserverRoles#wantedIsrSize}. */
+    static final String PROMOTIONS = "none|under-min-isr|under-replicated|always";
+
     public abstract boolean contains(int brokerId);
 
     /**
@@ -26,18 +30,8 @@ public abstract class ObserverList {
         return fullReplicasOrAll(replicas).get(0);
     }
 
-    /** Whether the list comes from this node's observer.ids file, so that other nodes may have a different one. */
-    boolean isFromFile() {
-        return true;
-    }
-
     boolean countsAsFullReplica(int brokerId) {
         return !contains(brokerId);
-    }
-
-    /** Whether the topic has a lag limit, so that acks=all writes can fail while its observers are far behind. */
-    boolean boundsLag() {
-        return false;
     }
 
     /** Parses ids that are separated by commas or white space. Any other word causes an IllegalArgumentException. */
@@ -54,7 +48,13 @@ public abstract class ObserverList {
         return ids;
     }
 
-    static boolean isBrokerId(String word) {
+    /** Whether a value of observer.broker.ids is valid. Unlike the file, it needs exactly one comma between ids. */
+    static boolean isIdList(String value) {
+        return value.matches(" *") || value.matches("[\\d, ]*") &&
+            Arrays.stream(value.split(",", -1)).map(String::trim).allMatch(ObserverList::isBrokerId);
+    }
+
+    private static boolean isBrokerId(String word) {
         return word.matches("0*\\d{1,10}") && Long.parseLong(word) <= Integer.MAX_VALUE;
     }
 }

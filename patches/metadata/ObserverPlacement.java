@@ -15,8 +15,6 @@ public final class ObserverPlacement {
         List<List<Integer>> place(List<UsableBroker> brokers, int replicasPerPartition);
     }
 
-    /** The number of full replicas unless observer.count is set. */
-    private static final int DEFAULT_FULL_REPLICAS = 3;
     /** With a single full replica, stopping one broker would leave the partition without a leader. */
     private static final int MIN_FULL_REPLICAS = 2;
 
@@ -40,12 +38,16 @@ public final class ObserverPlacement {
         return others.stream().allMatch(UsableBroker::fenced);
     }
 
-    /** Returns the replicas of each new partition. */
-    public List<List<Integer>> place(Placer placer) {
-        int wantedFull = topic.settings.count == ObserverSettings.OFF
-            ? DEFAULT_FULL_REPLICAS
-            : Math.max(MIN_FULL_REPLICAS, replicationFactor - topic.settings.count);
-        int observers = Math.min(listed.size(), replicationFactor - Math.min(others.size(), wantedFull));
+    /**
+     * Returns the replicas of each new partition.
+     *
+     * @param wantedFull the number of full replicas unless observer.count is set
+     */
+    public List<List<Integer>> place(int wantedFull, Placer placer) {
+        int full = topic.settings.count == ObserverSettings.OFF
+            ? Math.max(1, wantedFull)
+            : Math.min(others.size(), Math.max(MIN_FULL_REPLICAS, replicationFactor - topic.settings.count));
+        int observers = Math.min(listed.size(), replicationFactor - full);
         if (observers <= 0 || others.isEmpty()) return placer.place(others, replicationFactor);
 
         Iterator<List<Integer>> tails = placer.place(observerBrokers(observers), observers).iterator();

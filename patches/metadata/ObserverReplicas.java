@@ -3,25 +3,26 @@ package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.metadata.BrokerRegistration;
 
-import java.util.Collections;
 import java.util.Set;
 
 /** The observer brokers of one topic: the configured ids and racks or, if neither is set, the observer.ids file. */
 public final class ObserverReplicas extends ObserverList {
-    public static final ObserverReplicas NONE =
-        new ObserverConfig(Collections.singletonMap("observer.broker.ids", ""), null).forTopic("");
-    static final String PROFILE = "full";
-
     final ObserverConfig config;
     final ObserverSettings settings;
+    final String promotion;
+    /** Whether the topic has a lag limit, so that acks=all writes can fail while its observers are far behind. */
+    final boolean boundsLag;
+    /** Whether the list comes from this node's observer.ids file, so that other nodes may have a different one. */
+    final boolean fromFile;
 
-    private final boolean fromFile;
     private final Set<Integer> brokerIds;
     private final Set<String> racks;
 
     ObserverReplicas(ObserverConfig config, ObserverSettings settings) {
         this.config = config;
         this.settings = settings;
+        promotion = settings.promotion;
+        boundsLag = settings.maxLagMs != ObserverSettings.OFF;
         fromFile = !settings.hasList;
         brokerIds = fromFile ? ObserverIds.last : settings.brokerIds;
         racks = settings.racks;
@@ -39,11 +40,6 @@ public final class ObserverReplicas extends ObserverList {
 
     public boolean isCurrent() {
         return config == ObserverConfig.current() && !hasFileChanged();
-    }
-
-    @Override
-    boolean isFromFile() {
-        return fromFile;
     }
 
     boolean hasFileChanged() {
@@ -67,11 +63,6 @@ public final class ObserverReplicas extends ObserverList {
     boolean countsAsFullReplica(int brokerId) {
         boolean hasLostRack = !racks.isEmpty() && !config.brokers.containsKey(brokerId);
         return !hasLostRack && super.countsAsFullReplica(brokerId);
-    }
-
-    @Override
-    boolean boundsLag() {
-        return settings.maxLagMs != ObserverSettings.OFF;
     }
 
     /** Whether an observer's rack also has a full replica of the partition, as in a stretched cluster. */

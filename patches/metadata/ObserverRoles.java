@@ -14,6 +14,9 @@ import java.util.List;
  * partition's target replicas are on the list, the partition has no observers.
  */
 public final class ObserverRoles {
+    /** The result of {@link #wantedIsrSize} if all observers belong in the ISR. */
+    static final int ALL = Integer.MAX_VALUE;
+
     public final ObserverReplicas topic;
     final int[] replicas;
     final int[] adding;
@@ -54,9 +57,15 @@ public final class ObserverRoles {
         return Replicas.contains(observers, brokerId);
     }
 
-    /** Returns the number of full replicas before or after the ongoing reassignment, whichever is lower. */
-    int fullReplicas() {
-        return Math.min(fullBefore, fullAfter);
+    /**
+     * Returns the ISR size below which observers join, according to observer.promotion. They always join if the
+     * assignment has too few full replicas to ever accept an acks=all write.
+     */
+    int wantedIsrSize(int minIsr) {
+        int fullReplicas = Math.min(fullBefore, fullAfter);
+        if (fullReplicas < minIsr || topic.promotion.equals("always")) return ALL;
+        if (topic.promotion.equals("under-replicated")) return fullReplicas;
+        return topic.promotion.equals("under-min-isr") ? minIsr : 0;
     }
 
     /** Returns the observers that a reassignment need not wait for. Empty if they are needed to reach minIsr. */
@@ -70,7 +79,7 @@ public final class ObserverRoles {
      */
     public List<Integer> observersAddedAtOnce() {
         boolean onlyAdds = removing.length == 0 && keepsFullReplica;
-        boolean wouldBlockWrites = topic.boundsLag() && observers.length == 0;
+        boolean wouldBlockWrites = topic.boundsLag && observers.length == 0;
         if (!onlyAdds || wouldBlockWrites) return Collections.emptyList();
 
         return Replicas.toList(Arrays.stream(adding).filter(topic::contains).toArray());

@@ -2,7 +2,6 @@
 package org.apache.kafka.metadata.observer;
 
 import java.util.Arrays;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.Predicate;
@@ -14,11 +13,10 @@ public final class ObserverSettings {
     static final int OFF = -1;
 
     enum Setting {
-        BROKER_IDS("broker.ids", ObserverSettings::isIdList, "comma-separated broker ids"),
+        BROKER_IDS("broker.ids", ObserverList::isIdList, "comma-separated broker ids"),
         RACKS("racks", "[^\\[\\]]*", "comma-separated rack names, without brackets"),
         COUNT("count", "\\d{1,4}", "a number of replicas"),
-        PROMOTION("promotion", "none|under-min-isr|under-replicated|always",
-            "none, under-min-isr, under-replicated or always"),
+        PROMOTION("promotion", ObserverList.PROMOTIONS, "none, under-min-isr, under-replicated or always"),
         MAX_LAG_MS("max.lag.ms", "-1|[1-9]\\d{3,8}", "1000 to 999999999 milliseconds, or -1 for no bound"),
         LEASE_MS("lease.ms", "-1|[1-9]\\d{3,8}", "1000 to 999999999 milliseconds, or -1 for no lease"),
         SAVED_MAX_BYTES("saved.max.bytes", "\\d{1,18}", "a number of bytes");
@@ -51,14 +49,12 @@ public final class ObserverSettings {
         }
     }
 
-    enum Promotion { NONE, UNDER_MIN_ISR, UNDER_REPLICATED, ALWAYS }
-
     /** Whether broker ids or racks are set, even if they are empty. */
     final boolean hasList;
     final Set<Integer> brokerIds;
     final Set<String> racks;
-    final Promotion promotion;
-    /** The number of observers in a new partition. If OFF, ObserverPlacement aims for three full replicas. */
+    final String promotion;
+    /** The number of observers in a new partition. If OFF, observers never take the place of full replicas. */
     final int count;
     /** The lag of remote replicas above which the leader rejects acks=all writes; see ObserverWriteGate. */
     final int maxLagMs;
@@ -76,19 +72,11 @@ public final class ObserverSettings {
             .filter(rack -> !rack.isEmpty())
             .collect(Collectors.toSet());
 
-        String policy = values.getOrDefault(Setting.PROMOTION, "none");
-        promotion = Promotion.valueOf(policy.toUpperCase(Locale.ROOT).replace('-', '_'));
-
+        promotion = values.getOrDefault(Setting.PROMOTION, "none");
         count = (int) parseNumber(values.get(Setting.COUNT));
         maxLagMs = (int) parseNumber(values.get(Setting.MAX_LAG_MS));
         leaseMs = (int) parseNumber(values.get(Setting.LEASE_MS));
         savedMaxBytes = parseNumber(values.get(Setting.SAVED_MAX_BYTES));
-    }
-
-    private static boolean isIdList(String value) {
-        if (!value.matches("[\\d, ]*")) return false;
-        return value.trim().isEmpty() ||
-            Arrays.stream(value.split(",", -1)).map(String::trim).allMatch(ObserverList::isBrokerId);
     }
 
     private static long parseNumber(String value) {

@@ -46,14 +46,9 @@ public final class ObserverState {
         REPORTERS.remove(String.valueOf(brokerId));
     }
 
-    /** Whether this node's observer.ids file lists the broker. */
-    public static boolean isListedInFile(int brokerId) {
-        return ObserverIds.last.contains(brokerId);
-    }
-
     /** Reports the profile of the patch, the ids that this node has applied from observer.ids, and any problem. */
     public static void describeNode(Entries entries) {
-        entries.add("profile", ObserverReplicas.PROFILE);
+        entries.add("profile", "full");
         if (ObserverIds.isConfigured()) entries.add("file", new TreeSet<>(ObserverIds.last));
         entries.add("problem", ObserverIds.problem());
     }

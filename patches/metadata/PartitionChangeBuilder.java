@@ -2,7 +2,7 @@
 // Hunks for upstream's PartitionChangeBuilder.java; see anchors/PartitionChangeBuilder.yaml.
 
 // region controller-config: the controller passes in the observers of the topic
-private ObserverReplicas observers = ObserverReplicas.NONE;
+private ObserverReplicas observers = ObserverReplicas.ofCluster();
 
 PartitionChangeBuilder setObservers(ObserverReplicas observers) {
     this.observers = observers;

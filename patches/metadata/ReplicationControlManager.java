@@ -1,7 +1,7 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's ReplicationControlManager.java; see anchors/ReplicationControlManager.yaml.
 
-// region controller-config: look up observers in the controller's own state, because the published image can lag
+// region config-cache: look up observers in the controller's own state, because the published image can lag
 private ObserverReplicas observers(String topic) {
     return configurationControl.observerConfig(clusterControl).forTopic(topic);
 }
@@ -31,16 +31,9 @@ ObserverReplicas.ofCluster();
 // endregion
 
 // region isr-check: an observer joins the ISR only if the controller's observer.ids file allows it too
-if (ObserverProposal.rejects(partitionData.newIsrWithEpochs(), partition, observers(topic.name), this::observerIsr)) {
+if (ObserverProposal.rejects(partitionData.newIsrWithEpochs(), partition, observers(topic.name))) {
     return INELIGIBLE_REPLICA;
 }
-// endregion
-
-// region isr-hold/controller: the controller allows automatic promotions; it never demotes, so it needs no clock
-private ObserverIsr observerIsr(int leaderId, ObserverIsr.Leader leader) {
-    return new ObserverPromotion(leaderId, leader, () -> 0, 0);
-}
-
 // endregion
 
 // region leader-preferred: the preferred leader is the first replica that is not an observer
@@ -62,6 +55,26 @@ reassignment.adding().removeAll(roles.observersAddedAtOnce());
 if (revert.unclean()) revert.isr().set(0, observers(topicName).preferredLeader(revert.replicas()));
 // endregion
 
+// region placer: a new topic needs as many full replicas as it can get, and an added partition as many as the first
+private int wantedFullReplicas(String topic, int replicationFactor) {
+    Collection<Integer> brokers = topicsByName.containsKey(topic)
+        ? Replicas.toList(topics.get(topicsByName.get(topic)).parts.get(0).replicas)
+        : clusterControl.brokerRegistrations().keySet();
+    return (int) brokers.stream().filter(id -> !observers(topic).contains(id)).limit(replicationFactor).count();
+}
+
+private TopicAssignment placeOn(List<UsableBroker> brokers, PlacementSpec spec) {
+    class Subset extends KRaftClusterDescriber {
+        @Override
+        public Iterator<UsableBroker> usableBrokers() {
+            return brokers.iterator();
+        }
+    }
+    return clusterControl.replicaPlacer().place(spec, new Subset());
+}
+
+// endregion
+
 // region placement: full replicas first, then observers; see ObserverPlacement
 private ReplicaPlacer replicaPlacer(String topic) {
     return (spec, cluster) -> {
@@ -69,7 +82,8 @@ private ReplicaPlacer replicaPlacer(String topic) {
             new ObserverPlacement(observers(topic), cluster.usableBrokers(), spec.numReplicas());
         if (placement.isLeftToKafka()) return clusterControl.replicaPlacer().place(spec, cluster);
         List<PartitionAssignment> assignments = new ArrayList<>();
-        for (List<Integer> replicas : placement.place((brokers, count) -> placeOn(brokers, spec, count))) {
+        int wantedFull = wantedFullReplicas(topic, spec.numReplicas());
+        for (List<Integer> replicas : placement.place(wantedFull, (brokers, count) -> placeOn(brokers, spec, count))) {
             assignments.add(new PartitionAssignment(replicas, cluster));
         }
         return new TopicAssignment(assignments);
@@ -77,15 +91,9 @@ private ReplicaPlacer replicaPlacer(String topic) {
 }
 
 private List<List<Integer>> placeOn(List<UsableBroker> brokers, PlacementSpec spec, int numReplicas) {
-    class Subset extends KRaftClusterDescriber {
-        @Override
-        public Iterator<UsableBroker> usableBrokers() {
-            return brokers.iterator();
-        }
-    }
     PlacementSpec part = new PlacementSpec(spec.startPartition(), spec.numPartitions(), (short) numReplicas);
     List<List<Integer>> replicas = new ArrayList<>();
-    for (PartitionAssignment assignment : clusterControl.replicaPlacer().place(part, new Subset()).assignments()) {
+    for (PartitionAssignment assignment : placeOn(brokers, part).assignments()) {
         replicas.add(assignment.replicas());
     }
     return replicas;
@@ -93,7 +101,7 @@ private List<List<Integer>> placeOn(List<UsableBroker> brokers, PlacementSpec sp
 
 // endregion
 
-// region placement/call: place observers last
+// region placer/call: an observer does not take the place of a requested full replica
 replicaPlacer(topic.name())
 // endregion
 

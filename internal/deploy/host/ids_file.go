@@ -7,9 +7,6 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 )
 
 // An observer.ids file lists the broker IDs of the observers. The size limit and the syntax below must match the
@@ -29,10 +26,6 @@ func validateIDsFile(file io.Reader) error {
 	}
 	if len(content) > maxIDsFileBytes {
 		return errors.New("it is larger than 1 MB")
-	}
-	content, _, err = transform.Bytes(unicode.BOMOverride(transform.Nop), content)
-	if err != nil {
-		return err
 	}
 
 	text := idsFileIgnored.ReplaceAllString(string(content), " ")

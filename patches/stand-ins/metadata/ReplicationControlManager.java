@@ -1,16 +1,26 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Minimal-profile versions of hunks in patches/metadata/ReplicationControlManager.java; see patches/series.yaml.
 
-// region controller-config: the controller reads the observers from its own observer.ids file
+// region config-cache: look up observers in the controller's own state, because the published image can lag
 private ObserverReplicas observers(String topic) {
-    return ObserverReplicas.of(topic);
+    return new ObserverReplicas(new ObserverConfig(configurationControl.clusterConfig()));
 }
 
 // endregion
 
-// region isr-hold/controller: the controller applies the same rules as the leader
-private ObserverIsr observerIsr(int leaderId, ObserverIsr.Leader leader) {
-    return new ObserverIsr(leaderId, leader);
+// region placement: observer brokers only get the replicas for which there are no other brokers
+private ReplicaPlacer replicaPlacer(String topic) {
+    return (spec, cluster) -> {
+        List<UsableBroker> chosen = new ArrayList<>();
+        List<UsableBroker> listed = new ArrayList<>();
+        cluster.usableBrokers().forEachRemaining(b -> (observers(topic).contains(b.id()) ? listed : chosen).add(b));
+        // If too few other brokers are usable right now, Kafka rejects the request, as it would without observers.
+        if (chosen.size() >= wantedFullReplicas(topic, spec.numReplicas())) {
+            listed.sort(java.util.Comparator.comparing(UsableBroker::fenced));
+            listed.stream().limit(Math.max(0, spec.numReplicas() - chosen.size())).forEach(chosen::add);
+        }
+        return placeOn(chosen, spec);
+    };
 }
 
 // endregion

@@ -1,0 +1,11 @@
+# In Kafka 4.3, this class has moved to the server module, which the patch does not change.
+file: core/src/main/scala/kafka/server/NodeToControllerChannelManager.scala
+import: org.apache.kafka.metadata.observer.ObserverReplicas
+releases: ">=3.7 <4.3"
+anchors:
+- hunk: controller-switch
+  in: "override def doWork("
+  before: "if (activeControllerAddress().isDefined)"
+- hunk: controller-switch/poll
+  at: "super.pollOnce(Long.MaxValue)"
+  replace: Long.MaxValue
