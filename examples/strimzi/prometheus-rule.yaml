@@ -61,7 +61,7 @@ spec:
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaquorumlost
 
         - alert: KafkaObserverDiverged
-          expr: max by (cluster, broker) (observer_patch_replicas{role="observer", condition="diverged"}) > 0
+          expr: max by (cluster, broker) (observer_patch_replicas{condition="diverged"}) > 0
           for: 1m
           labels: {severity: critical, source: watch}
           annotations:

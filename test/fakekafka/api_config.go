@@ -141,7 +141,7 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		add("node.file", strings.ReplaceAll(fmt.Sprint(file), " ", ", "))
 	}
 	add("node.problem", b.fileProblem)
-	if isMinimal || !wantsAll {
+	if !isMinimal && !wantsAll {
 		return entries
 	}
 
@@ -151,12 +151,17 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		}
 	}
 	view := c.viewOf(b.id)
-	view.describeMetadata(add)
+	if !isMinimal {
+		view.describeMetadata(add)
+	}
 	for p := range view.partitions() {
 		if view.reportsStop(p, b.id) {
 			l := p.logs[b.id]
 			add(fmt.Sprintf("diverged.%s-%d", p.topic.name, p.index),
 				fmt.Sprintf("%d:%d:%s", l.stoppedIn, l.divergedFrom, l.saveState))
+		}
+		if isMinimal {
+			continue
 		}
 		if p.Leader == b.id && view.rejectionReason(p) != "" {
 			add(fmt.Sprintf("refused.%s-%d", p.topic.name, p.index), view.rejectionReason(p))

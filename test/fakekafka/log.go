@@ -45,6 +45,9 @@ type epochEntry struct {
 // log is one replica of a partition. It models UnifiedLog, its LeaderEpochFileCache, and the state of the replica's
 // fetcher, including the patch's truncation guard (see truncation.go).
 type log struct {
+	// keepsRecords is set once the minimal profile has stopped the replica. It survives a promotion, but no restart.
+	keepsRecords bool
+
 	batches       []*batch
 	epochs        []epochEntry
 	start         int64

@@ -353,6 +353,15 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 
 		committed := offset < l.highWatermark && len(l.batches) > 0
 		compacted := p.topic.compact && epochEnd >= l.highWatermark
+		if slices.Contains(c.spec.Minimal, broker) {
+			l.keepsRecords = (observer || l.keepsRecords) && committed && !compacted && !p.topic.unclean
+			if l.keepsRecords {
+				l.stop(p, offset, false)
+				return false
+			}
+			l.truncate(offset)
+			continue
+		}
 		// Brokers do not report the files of uncommitted records, so the model does not write them.
 		_, lineageStart := l.epochEnd(p.lineageEpoch)
 		uncommitted := lineageStart != none && lineageStart <= offset && l.latestEpoch() < p.LeaderEpoch

@@ -5,12 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/tier"
 )
@@ -156,6 +158,39 @@ func TestAdoptionKeepsTheReplicationFactor(t *testing.T) {
 			crashed = c.crash(adopt, n)
 			c.run(exit.Done, adopt)
 			c.requireReplicas("orders", 1, 2, 3, 5, 4)
+		})
+	}
+}
+
+func TestWarningsThatPromotionCannotHelp(t *testing.T) {
+	tests := []struct {
+		name        string
+		controllers []int32
+		minISR      string
+		warns       bool
+	}{
+		{name: "dedicated controllers", minISR: "2"},
+		{name: "three combined nodes", controllers: []int32{1, 2, 3}, minISR: "2", warns: true},
+		{name: "a fourth voter is not enough", controllers: []int32{1, 2, 3, 4}, minISR: "2", warns: true},
+		{name: "five voters survive two failures", controllers: []int32{1, 2, 3, 4, 101}, minISR: "2"},
+		{name: "the first failure needs a promotion", controllers: []int32{1, 2, 3}, minISR: "3"},
+		{name: "min ISR 1", minISR: "1", warns: true},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{Controllers: test.controllers}, 1, []int32{1, 2, 3}, func(c *incident) {
+				c.SetTopicConfig("orders", "min.insync.replicas", test.minISR)
+				plan := c.run(exit.Done, "protect --all")
+
+				finding, found := lo.Find(c.status(exit.Done).Findings, func(f status.Finding) bool {
+					return f.ID == "promotion-ineffective"
+				})
+				assert.Equal(c.t, test.warns, found)
+				for _, warning := range finding.Details {
+					assert.Contains(c.t, plan, warning)
+					c.run(exit.Done, "status -v", warning)
+				}
+			})
 		})
 	}
 }

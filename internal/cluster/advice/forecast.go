@@ -60,6 +60,7 @@ const (
 	AfterSettingRack       Condition = "after-setting-rack"
 	AfterClearingOldSite   Condition = "after-clearing-old-site"
 	AfterCopyingLogs       Condition = "after-copying-logs"
+	AfterCopyingOwnLogs    Condition = "after-copying-own-logs"
 	AfterStoppingProducers Condition = "after-stopping-producers"
 )
 
@@ -97,6 +98,8 @@ const (
 	FinishesPromotion      Effect = "finishes-promotion"
 	AdmitsPromoted         Effect = "admits-promoted"
 	ElectsByHand           Effect = "elects-by-hand"
+	RecoversByHand         Effect = "recovers-by-hand"
+	RestoresGuard          Effect = "restores-guard"
 	RelistsObservers       Effect = "relists-observers"
 	ObserversStayInSync    Effect = "observers-stay-in-sync"
 	DeletesInvalidKeys     Effect = "deletes-invalid-keys"

@@ -266,6 +266,8 @@ var effectTexts = map[Effect]string{
 	FinishesPromotion:      "writes the same list on all nodes; a demotion is not safe yet",
 	AdmitsPromoted:         "a controller that still lists a broker keeps it out of the ISRs",
 	ElectsByHand:           "follow 'Elect' on that page",
+	RecoversByHand:         "follow 'A leader has lost records' on that page",
+	RestoresGuard:          "as an observer, it keeps the records even if it restarts",
 	RelistsObservers:       "makes the cluster's observers apply to these topics again",
 	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
 	DeletesInvalidKeys:     "deletes the keys that brokers ignore",
@@ -344,6 +346,8 @@ func (s Step) Explanation() string {
 		return join(": ", "only after clearing the old controllers that have not joined the new quorum", outcome)
 	case AfterStoppingProducers:
 		return join("; ", "once the producers have stopped", outcome)
+	case AfterCopyingOwnLogs:
+		return join(": ", "only after copying the log directories", outcome)
 	case AfterCopyingLogs:
 		return join("; ", outcome, "if a broker lost data, first copy the log directories of the other full replicas")
 	}

@@ -80,7 +80,29 @@ func (c *Client) inspect(ctx context.Context, topics []string, forReport bool) (
 		again := in.changed.Load() || forReport && in.brokersDisagree(s)
 		if !again || attempt == inspectAttempts || !pause(ctx, retryBackoff) {
 			c.ReadStates(ctx, s)
+			s.markStopped()
 			return s, ctx.Err()
+		}
+	}
+}
+
+// markStopped marks the replicas that the minimal profile has stopped as diverged. The comparison of the logs can miss
+// them, for example while a promoted replica is still in the ISR, and no saved file reveals the loss.
+func (s *Snapshot) markStopped() {
+	for _, broker := range s.MinimalBrokers() {
+		for id, stopped := range s.States[broker].Stopped {
+			p := s.Partition(id.Topic, id.Partition)
+			if p == nil || p.LeaderEpoch != stopped.LeaderEpoch || !slices.Contains(p.Replicas, broker) {
+				continue
+			}
+			i, wasRead := slices.BinarySearchFunc(p.Logs, broker, func(l Log, id int32) int { return cmp.Compare(l.Broker, id) })
+			if !wasRead {
+				p.Logs = slices.Insert(p.Logs, i, Log{Broker: broker})
+			}
+			if !p.Logs[i].Diverged {
+				p.Logs[i].Diverged = true
+				p.Logs[i].Common = Known(stopped.From)
+			}
 		}
 	}
 }

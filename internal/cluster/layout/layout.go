@@ -7,6 +7,7 @@
 package layout
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
@@ -122,6 +123,11 @@ func (l *Layout) Has(t *kafka.Topic) bool { return lo.HasKey(l.Shapes, keyOf(t))
 // Governs reports whether the layout applies to the topic, through the topic's own shape or through the default.
 func (l *Layout) Governs(s *kafka.Snapshot, t *kafka.Topic) bool {
 	return (l.Default != nil || l.Has(t)) && !s.Observers.Exempt(t.Name)
+}
+
+// FirstObserver returns the index at which the observers normally begin in the topic's assignments.
+func (l *Layout) FirstObserver(t *kafka.Topic) int {
+	return cmp.Or(l.Shapes[keyOf(t)].Counts().Full, usualFull)
 }
 
 // Set gives a topic a shape of its own.

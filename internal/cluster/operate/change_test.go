@@ -175,7 +175,7 @@ func TestUncovered(t *testing.T) {
 			cluster: racks + fine + "logs-0 replicas=1,2,3,4 isr=1,2,3 min=1",
 			want: []string{
 				"Promotion cannot help topics that have min.insync.replicas=1, " +
-					"so that a single broker acknowledges writes: logs",
+					"so that a single broker acknowledges writes: logs. Set it to 2.",
 			},
 		},
 		{

@@ -153,10 +153,26 @@ func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	if out.Moves, err = Moves(&after, assignments); err != nil {
 		return out, err
 	}
+	out.Change.Notes = append(out.Change.Notes, out.promotionWarnings(&after)...)
 	if out.Preparation, err = Moves(s, replacements(s, &after, out.Moves)); err != nil {
 		return out, err
 	}
 	return out, out.store(s, planner.Layout)
+}
+
+// promotionWarnings describes the [PromotionLimits] of the protected topics, once their moves are complete.
+func (pr Protection) promotionWarnings(after *kafka.Snapshot) []string {
+	moves := lo.KeyBy(pr.Moves, func(m Move) kafka.PartitionID { return m.PartitionID })
+	var limits PromotionLimits
+	for _, topic := range pr.Topics {
+		for _, p := range health.PartitionsOf(after, after.Topic(topic)) {
+			if move, found := moves[p.PartitionID()]; found {
+				p = p.AssignedTo(move.To)
+			}
+			limits.Add(p)
+		}
+	}
+	return limits.Warnings()
 }
 
 // losingReplicas returns the topics, other than the given ones, in which a change turns a full replica into an

@@ -350,8 +350,12 @@ func moveBlocker(p health.Partition, m Move) error {
 	for _, broker := range p.Replicas {
 		staysObserver := !isFull(broker) && slices.Contains(to, broker)
 		if p.Log(broker).Diverged && !(replacesLost && staysObserver) {
+			recovery := advice.Step{Kind: advice.Salvage}
+			if p.Snapshot.Broker(broker).Minimal {
+				recovery = minimalPage
+			}
 			return advice.Errorf("broker %d has records that the leader has lost; run %s to recover them first",
-				broker, advice.Step{Kind: advice.Salvage})
+				broker, recovery)
 		}
 	}
 

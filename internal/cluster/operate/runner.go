@@ -202,7 +202,12 @@ func (r *Runner) review(s *kafka.Snapshot, p *Plan) error {
 	for _, line := range safety.Describe(losses) {
 		r.println(line)
 	}
-	if len(losses) > 0 {
+	offline, unguarded := lo.FilterReject(losses, func(l safety.Loss, _ int) bool { return l.Reason == safety.Offline })
+	if len(unguarded) > 0 {
+		p.Risks = append(p.Risks, "Elect the promoted replicas before you start another broker. If that broker has lost "+
+			"records and becomes the leader, they may delete the last copy.")
+	}
+	if len(offline) > 0 {
 		p.Risks = append(p.Risks, "This discards any records that only offline replicas have.")
 	}
 	p.Accepted = losses

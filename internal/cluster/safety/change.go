@@ -98,7 +98,7 @@ func (c change) fullAfter(broker int32) bool {
 func (c change) removesGuard(broker int32) bool {
 	host := c.Snapshot.Broker(broker)
 	switch {
-	case !c.fullAfter(broker) || host.Minimal: // that profile has no guard
+	case !c.fullAfter(broker):
 		return false
 	case c.TreatsAsObserver(broker) || c.repairsList:
 		return true

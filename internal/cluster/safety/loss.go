@@ -50,6 +50,9 @@ type Loss struct {
 	Epoch       int32
 	// Problem is why an unreadable replica could not be compared.
 	Problem string
+
+	// minimal is set if the broker has the minimal profile, with which records are recovered by hand.
+	minimal bool
 }
 
 // Exportable reports whether the records at risk can be read from the broker.
@@ -100,7 +103,7 @@ func (c change) loss(broker int32) (Loss, bool) {
 		return Loss{}, false
 	}
 
-	loss := Loss{PartitionID: c.PartitionID(), Broker: broker, Effect: effect}
+	loss := Loss{PartitionID: c.PartitionID(), Broker: broker, Effect: effect, minimal: c.Snapshot.Broker(broker).Minimal}
 	replica := c.Replica(broker)
 	log := c.Log(broker)
 	leaderHasAll := replica.Condition.Redundant() || c.inSync(broker)
@@ -191,7 +194,7 @@ func Refuse(losses []Loss) error {
 		return nil
 	}
 	finding := Describe(losses)[0]
-	if losses[0].Reason == Diverged {
+	if losses[0].Reason == Diverged && !losses[0].minimal {
 		return advice.Refusef("%s; %s recovers these records", finding, advice.Step{Kind: advice.Salvage})
 	}
 	return advice.Refusef("%s; %s shows the next steps", finding, advice.Step{Kind: advice.Status})
@@ -199,10 +202,14 @@ func Refuse(losses []Loss) error {
 
 // Review returns the losses of p for the operator to accept. A loss on an offline replica is always acceptable. An
 // exportable loss is acceptable if the last argument is true, which means that the caller will export the records
-// first. For any other loss, Review returns the error of [Refuse].
+// first. With the minimal profile, the observer of a leaderless partition may lose its guard, because it must be
+// promoted before it can be elected. For any other loss, Review returns the error of [Refuse].
 func Review(s *kafka.Snapshot, p Plan, exports bool) ([]Loss, error) {
 	losses := Losses(s, p)
-	unacceptable := lo.Reject(losses, func(l Loss, _ int) bool { return l.Reason == Offline || exports && l.Exportable() })
+	unacceptable := lo.Reject(losses, func(l Loss, _ int) bool {
+		preparesElection := l.minimal && l.Reason == Leaderless && l.Effect == Unguarded
+		return l.Reason == Offline || preparesElection || exports && l.Exportable()
+	})
 	if err := Refuse(unacceptable); err != nil {
 		return nil, err
 	}

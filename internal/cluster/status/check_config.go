@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/textutil"
 )
 
@@ -104,6 +105,14 @@ func checkQuorumPlacement(f *facts) *Finding {
 	return &Finding{Details: []string{risk}}
 }
 
+func checkPromotionIneffective(f *facts) *Finding {
+	var limits operate.PromotionLimits
+	for p := range health.Partitions(f.snapshot) {
+		limits.Add(p)
+	}
+	return ifExplained(&Finding{Topics: limits.Topics(), Details: limits.Warnings()})
+}
+
 func checkSocketBuffers(f *facts) *Finding {
 	if f.ObserverLag.Measured == 0 {
 		return nil
@@ -129,8 +138,8 @@ func checkNoLease(f *facts) *Finding {
 func checkUncleanElection(f *facts) *Finding {
 	topics := f.topicsWhere(func(p health.Partition) bool { return p.Topic.UncleanElection && usesObservers(f, p.Topic) })
 	finding := aboutTopics(topics, advice.UncleanPromotionRisk("%s"))
-	if finding == nil || f.minimal { // that profile has no truncation guard
-		return finding
+	if finding == nil {
+		return nil
 	}
 	return finding.explain("That setting also disables the truncation guard of %s: observers follow a leader that lost "+
 		"records.", textutil.JoinFirst(topics))

@@ -163,8 +163,13 @@ func checkReplicaDiverged(f *facts) *Finding {
 	if f.Recovery != nil && f.Recovery.Began.Known {
 		finding.Advice = f.restartSteps(salvageBlockers(f), advice.IfStillStalled)
 	}
-	// Salvage refuses to truncate an observer that holds the only copy of a log, so do not advise it in that case.
-	if len(f.divergence.soleCopies) == 0 {
+	demote := advice.Step{Kind: advice.Demote, Targets: onBrokers(f.promotedKeepers()...)}
+	if len(demote.Targets.Brokers) > 0 && f.refusalOf(demote) == nil {
+		finding.advise(demote.Kind, demote.Targets, advice.Forecast{Effect: advice.RestoresGuard})
+	}
+	// Salvage refuses to truncate an observer that holds the only copy of a log, so do not advise it in that case. The
+	// manual steps of the minimal profile are the same in both cases.
+	if len(f.divergence.soleCopies) == 0 || f.minimal {
 		finding.Advice = append(finding.Advice, f.Recovery.DivergenceStep(f.snapshot))
 	}
 	return finding

@@ -173,7 +173,9 @@ func resumeRescue(f *facts, leaderless []triage.DivergedReplica, sole []string) 
 // checkRecordsUnsaved finds replicas that have records which their leader lacks, and have failed to save these records
 // to a file. Such a replica stops fetching, because following the leader would truncate the records.
 func checkRecordsUnsaved(f *facts) *Finding {
-	stopping := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(f.snapshot.States[b.ID].Stopped) > 0 })
+	stopping := f.snapshot.BrokersWhere(func(b kafka.Broker) bool {
+		return !b.Minimal && len(f.snapshot.States[b.ID].Stopped) > 0 // the minimal profile never saves records
+	})
 	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
 		if !slices.Contains(stopping, id) {
 			return false

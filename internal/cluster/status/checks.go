@@ -59,6 +59,7 @@ var checks = [][]check{
 		{leaderIsolated, Note, checkLeaderIsolated, noRestart},
 		{brokerWrittenOff, Note, checkBrokerWrittenOff, noRestart},
 		{"broker-offline", Degraded, checkBrokerOffline, otherRestarts},
+		{electionSuspect, Note, checkElectionSuspect, noRestart},
 		{brokerWithoutRack, Degraded, checkBrokerWithoutRack, otherRestarts},
 		{"controller-offline", Degraded, checkControllerOffline, otherRestarts},
 		{"node-unconfirmed", Unknown, checkNodeUnconfirmed, otherRestarts},
@@ -130,6 +131,7 @@ var checks = [][]check{
 		{"max-lag-ineffective", Note, checkMaxLagIneffective, noRestart},
 		{"rack-loss", Risk, checkRackLoss, noRestart},
 		{"quorum-placement", Risk, checkQuorumPlacement, noRestart},
+		{"promotion-ineffective", Risk, checkPromotionIneffective, noRestart},
 		{"small-socket-buffers", Risk, checkSocketBuffers, noRestart},
 		{"max-lag-one-copy", Risk, checkMaxLagOneCopy, noRestart},
 		{"no-lease", Risk, checkNoLease, noRestart},
@@ -149,6 +151,7 @@ const (
 	controllerUnresponsive ID = "controller-unresponsive"
 	drainOpen              ID = "drain-open"
 	electionDue            ID = "election-due"
+	electionSuspect        ID = "election-suspect"
 	leaderIsolated         ID = "leader-isolated"
 	leaderNotFetched       ID = "leader-not-fetched"
 	leaseExpired           ID = "lease-expired"

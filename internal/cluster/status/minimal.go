@@ -13,8 +13,8 @@ func checkMinimalProfile(f *facts) *Finding {
 	if !f.minimal {
 		return nil
 	}
-	return (&Finding{Nodes: f.snapshot.MinimalBrokers()}).explain("The minimal profile has no truncation guard, lag " +
-		"limit or lease: if a leader loses records, the observers delete them too.")
+	return (&Finding{Nodes: f.snapshot.MinimalBrokers()}).explain("The minimal profile has no lag limit, lease or " +
+		"site failover, and saves no records to files.")
 }
 
 // checkSettingsIgnored finds the settings that remain from the full profile, or that were meant for it.
@@ -30,6 +30,17 @@ func checkSettingsIgnored(f *facts) *Finding {
 	return finding.advise(advice.ResetInvalid, advice.Targets{}, advice.Forecast{Effect: advice.DeletesInvalidKeys})
 }
 
+var recoveryByHand = advice.Step{Kind: advice.HelpMinimal, Forecast: advice.Forecast{Effect: advice.RecoversByHand}}
+
+// promotedKeepers returns the brokers that the minimal profile has stopped, and that were promoted afterwards. They
+// keep the lost records only until they restart.
+func (f *facts) promotedKeepers() []int32 {
+	return brokersOf(f.faultsWhere(func(r fault) bool {
+		_, isStopped := r.partition.Stopped(r.broker)
+		return isStopped && !r.observer && f.snapshot.Broker(r.broker).Minimal
+	}))
+}
+
 // withMinimalProfile replaces the commands that need the full profile with the manual procedure, or drops them.
 func withMinimalProfile(f *facts, steps []advice.Step) []advice.Step {
 	works := []advice.Kind{
@@ -42,6 +53,9 @@ func withMinimalProfile(f *facts, steps []advice.Step) []advice.Step {
 			byHand := advice.Step{Kind: advice.HelpMinimal, Forecast: step.Forecast}
 			byHand.Forecast.Effect = advice.ElectsByHand
 			return byHand, f.Leaderless > 0
+		}
+		if step.Forecast.Effect == advice.RecoversRecords {
+			return recoveryByHand, !f.divergence.mayBeRoutine
 		}
 		isManual := step.Args(advice.Connection{}) == nil
 		return step, isManual || slices.Contains(works, step.Kind)

@@ -176,7 +176,7 @@ func (f *facts) leaderless() advice.Partitions {
 }
 
 func (f *facts) outage() triage.Outage {
-	isPromotable := func(b Broker, _ int) (int32, bool) { return b.ID, b.Alive && b.Observer && b.Diverged == 0 }
+	isPromotable := func(b Broker, _ int) (int32, bool) { return b.ID, b.Alive && b.Observer }
 	return triage.Outage{
 		Snapshot:   f.snapshot,
 		Recovery:   f.Recovery,
@@ -187,10 +187,13 @@ func (f *facts) outage() triage.Outage {
 	}
 }
 
-// restartSteps returns a step to restart each broker. If a restart would lose the controller quorum, the step is to
-// check the broker's server log instead.
+// restartSteps returns a step to restart each broker. If a restart would lose the controller quorum or records, the
+// step is to check the broker's server log instead.
 func (f *facts) restartSteps(brokers []int32, condition advice.Condition) []advice.Step {
 	return lo.Map(brokers, func(id int32, _ int) advice.Step {
+		if slices.Contains(f.promotedKeepers(), id) {
+			return advice.Step{Kind: advice.CheckServerLog, Targets: onBrokers(id)}
+		}
 		if f.quorumNeeds(id) {
 			forecast := advice.Forecast{Effect: advice.AvoidsQuorumLoss}
 			return advice.Step{Kind: advice.CheckServerLog, Targets: onBrokers(id), Forecast: forecast}

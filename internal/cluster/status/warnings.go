@@ -33,6 +33,10 @@ func warnings(f *facts, advised []advice.Step) []string {
 	if ids := brokersOf(f.faultsWhere(isDivergedObserver)); len(ids) > 0 {
 		warn("Do not promote observer %s: it would truncate the records that the leaders lack.", anyOf(ids))
 	}
+	if ids := f.promotedKeepers(); len(ids) > 0 {
+		warn("Do not restart broker %s while it is promoted: it would truncate the records that the leaders lack.",
+			anyOf(ids))
+	}
 	if len(f.Quorum.offline()) > 0 && health.SpareVoters(f.snapshot.Quorum) <= 0 {
 		warn("Do not stop another controller: the quorum would be lost.")
 	}

@@ -157,7 +157,7 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 	}
 
 	a, err := unlist(pol.s, broker, topics)
-	if err != nil && len(pol.s.MinimalBrokers()) == 0 {
+	if err != nil {
 		return promoteAutomatically(pol.s, broker, topics), nil
 	}
 	return a, err

@@ -15,8 +15,8 @@ const formerProfileAttribute = "user.observer-patch.former-profile"
 const minimalProfile, fullProfile = "minimal", "full"
 
 const (
-	smallerProfile = "the minimal profile replaces the full one; it ignores the observer.* settings of the cluster, " +
-		"and has no truncation guard, lease or site failover"
+	smallerProfile = "the minimal profile replaces the full one; it reads only observer.broker.ids and " +
+		"observer.promotion, and has no saved records, lease or site failover"
 	keepFullProfile = "to keep those, install jars from 'observer-patch apply --profile full'"
 )
 

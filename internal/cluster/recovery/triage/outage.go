@@ -20,8 +20,8 @@ type Outage struct {
 	// Recovery is the unfinished recovery after a failover or a loss of records, or nil.
 	Recovery   *state.Outstanding
 	Leaderless advice.Partitions
-	// Startable lists the offline brokers that may return. Promotable lists the running observers without a diverged
-	// replica. Stalled lists the brokers with a replica that does not fetch.
+	// Startable lists the offline brokers that may return. Promotable lists the running observers.
+	// Stalled lists the brokers with a replica that does not fetch.
 	Startable, Promotable, Stalled []int32
 }
 
@@ -71,9 +71,9 @@ func (o Outage) StartSteps() []advice.Step {
 	return []advice.Step{{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: start}, Forecast: forecast}}
 }
 
-// PromotionSteps suggests which observers to promote. While any partition is leaderless, it suggests automatic
-// promotion instead. That leaves the brokers on the observer list, which prevents them from truncating records that a
-// new leader lacks.
+// PromotionSteps suggests which observers to promote. While any partition is leaderless, or one of those observers has
+// diverged, it suggests automatic promotion instead. That leaves the brokers on the observer list, which prevents them
+// from truncating records that a leader lacks.
 func (o Outage) PromotionSteps() []advice.Step {
 	manual := o.onlyBelowMinISR(false)
 	promote, unlisting := o.bestPromotion(manual, false)
@@ -81,7 +81,11 @@ func (o Outage) PromotionSteps() []advice.Step {
 
 	// A broker that is removed from the observer list no longer satisfies observer.max.lag.ms, which can stop writes.
 	stopsOthers := health.ImpactOf(o.Snapshot, health.Event{Promoted: promote}).Stops > 0
-	byPolicy := o.Leaderless.Count > 0 || stopsOthers || automatic.WritesResume > unlisting.WritesResume
+	needsGuard := o.Leaderless.Count > 0
+	for p := range health.Partitions(o.Snapshot) {
+		needsGuard = needsGuard || slices.ContainsFunc(promote, func(b int32) bool { return p.Log(b).Diverged })
+	}
+	byPolicy := needsGuard || stopsOthers || automatic.WritesResume > unlisting.WritesResume
 	overrides := func(topic string) bool {
 		if byPolicy {
 			return o.Snapshot.Observers.Sets(topic, kafka.SettingPromotion)

@@ -1,0 +1,55 @@
+package status
+
+import (
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/textutil"
+)
+
+// checkElectionSuspect finds offline replicas that may have the only copy of acknowledged records:
+//
+//  1. All in-sync replicas fail while an observer is behind.
+//  2. The observer is promoted, and wins an unclean election.
+//  3. The old replicas return, and truncate the records that the new leader lacks.
+//
+// After a failover by this tool, the brokers save those records instead.
+func checkElectionSuspect(f *facts) *Finding {
+	if lo.FromPtr(f.Recovery).Began.Known {
+		return nil
+	}
+	offline := f.offline()
+	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
+		return slices.Contains(offline, id) && mayHaveUncleanLeader(f, p)
+	})
+	if len(brokers) == 0 {
+		return nil
+	}
+	return (&Finding{Nodes: brokers, Partitions: names}).explain("Kafka may have elected the %s of %s uncleanly. Copy "+
+		"the log directories of %s first: a broker that starts deletes the records that its leaders lack.",
+		plural(len(names), "leader", "leaders"), textutil.JoinFirst(names), textutil.Brokers(brokers))
+}
+
+// mayHaveUncleanLeader reports whether the leader seems to be a promoted observer, or is alone in the ISR of a topic
+// that allows unclean elections. Kafka does not tell clients how a leader was elected.
+func mayHaveUncleanLeader(f *facts, p health.Partition) bool {
+	position := slices.Index(slices.DeleteFunc(slices.Clone(p.Replicas), p.Lists), p.Leader)
+	if position < 0 { // no leader, or an observer, which only a clean election can choose
+		return false
+	}
+	isPromoted := f.planner != nil && position >= f.planner.FirstObserver(p.Topic)
+	return isPromoted || p.Topic.UncleanElection && len(p.ISR) == 1
+}
+
+// copyLogsFirst adds a condition to the steps that start a broker of [checkElectionSuspect].
+func copyLogsFirst(findings Findings, steps []advice.Step) {
+	suspect, _ := lo.Find(findings, func(finding Finding) bool { return finding.ID == electionSuspect })
+	for i, step := range steps {
+		if step.Kind == advice.StartBrokers && step.Forecast.Condition == "" && lo.Some(step.Targets.Brokers, suspect.Nodes) {
+			steps[i].Forecast.Condition = advice.AfterCopyingOwnLogs
+		}
+	}
+}
