@@ -4,7 +4,8 @@
 // region controller-switch: leave a replaced controller now; a silent one would cost controller.socket.timeout.ms
 val isReplaced = controllerInformation.node.exists(node => activeControllerAddress().exists(_.id != node.id))
 if (isReplaced && ObserverReplicas.ofCluster.isConfigured) {
-  activeControllerAddress().foreach(node => networkClient.disconnect(node.idString))
+  // disconnect throws if this thread has never sent a request to that controller.
+  activeControllerAddress().foreach(node => scala.util.Try(networkClient.disconnect(node.idString)))
   updateControllerAddress(null)
 }
 // endregion
