@@ -7,7 +7,7 @@ EVIDENCE ?= evidence
 LONG_TEST = TIER=all $(GO) test -timeout 0 -count 1 -v
 ON_TMPFS  = TMPDIR=$${TMPDIR:-/dev/shm}
 
-.PHONY: build-lab regenerate relock matrix suite drills lab soak experiment throughput mutation upstream-tests \
+.PHONY: build-lab regenerate relock matrix suite drills lab soak soak-watch experiment throughput mutation upstream-tests \
   evidence-lock scenarios vuln examples timeline
 
 ## binary-arm64: both programs for arm64 hosts, and for 'image --with-observerctl' (binary-amd64 likewise)
@@ -89,6 +89,12 @@ soak: build build-lab
 	$(TOOL) apply --no-gradle --version $(VERSION) --profile all --out dist
 	$(ON_TMPFS) $(LAB) run S16 --resume --version $(VERSION) --profile full --out "$(EVIDENCE)" \
 	  --seed $(or $(SEED),1) --seeds $$(( ($(or $(MINUTES),120) + 4) / 5 )) --seconds 300
+
+## soak-watch: 30 minutes of random faults against watch, on the default profile (make soak-watch EVIDENCE=bin/evidence)
+soak-watch: build build-lab
+	$(TOOL) apply --no-gradle --version $(VERSION) --out dist
+	$(ON_TMPFS) $(LAB) run S35 --resume --version $(VERSION) --out "$(EVIDENCE)" \
+	  --seed $(or $(SEED),1) --seconds $$(( $(or $(MINUTES),30) * 60 ))
 
 ## experiment: NAME=comparison, clients, latency, fetches, failover, topologies, mirrormaker, exactly-once or replication; writes evidence/
 experiment: experiment-$(or $(NAME),name-is-missing)

@@ -55,7 +55,7 @@ func (c Current) WhyRepeat(stored Run, want scenario.Plan) Reason {
 		return CodeChanged
 	case stored.Outcome.Verdict == scenario.Inconclusive:
 		return Inconclusive
-	case stored.Outcome.Verdict == scenario.Pass && want.Scenario == scenario.Soak && stored.Plan.Seconds < want.Seconds:
+	case stored.Outcome.Verdict == scenario.Pass && scenario.IsRandom(want.Scenario) && stored.Plan.Seconds < want.Seconds:
 		return TooShort
 	}
 	return ""

@@ -47,7 +47,7 @@ func Variant(p scenario.Plan) string {
 
 // Name identifies a run within its target, e.g. "S17" or "S16-seed7". A run replaces the stored one of the same name.
 func Name(p scenario.Plan) string {
-	if p.Scenario == scenario.Soak {
+	if scenario.IsRandom(p.Scenario) {
 		return fmt.Sprintf("%s-seed%d", p.Scenario, p.Seed)
 	}
 	return p.Scenario

@@ -107,13 +107,13 @@ func bundleName(t testing.TB, version string, profile versions.Profile) string {
 // bundles, or copies of the bundles that tests have built with [ShareJars].
 const jarsDir = "jars"
 
-// ShareJars calls build, which must return a bundle with the full profile of the working tree's patch. [Patched] then
-// uses those jars instead of compiling them again, and waits for them while build is running. [Bundle] is not affected,
-// because the provenance of the bundles differs.
+// ShareJars calls build, which must return a bundle with the default profile of the working tree's patch. [PatchedWith]
+// then uses those jars instead of compiling them again, and waits for them while build is running. [BundleWith] is not
+// affected, because the provenance of the bundles differs.
 func ShareJars(t testing.TB, version string, build func() (bundle string)) {
 	t.Helper()
 	built := false
-	shared := filepath.Join(workspace(t), jarsDir, bundleName(t, version, versions.Full))
+	shared := filepath.Join(workspace(t), jarsDir, bundleName(t, version, versions.Minimal))
 	require.NoError(t, createOnce(t.Context(), shared, func(path string) error {
 		built = true
 		return os.CopyFS(path, os.DirFS(build()))
@@ -182,6 +182,14 @@ func PatchedWith(t testing.TB, version string, profile versions.Profile) Launche
 func VersionFor(mode versions.Mode) string {
 	if mode == versions.ZK {
 		return ZooKeeperModeVersion
+	}
+	return Version
+}
+
+// MinimalVersionFor is like [VersionFor], for clusters with the minimal profile.
+func MinimalVersionFor(mode versions.Mode) string {
+	if mode == versions.ZK {
+		return MinimalZooKeeperModeVersion
 	}
 	return Version
 }

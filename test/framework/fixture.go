@@ -35,8 +35,8 @@ type Fixture struct {
 	jmx *jmxClient
 }
 
-// Start starts a cluster, and stops it when the test ends. If the test fails, the cluster's files are kept. Start
-// applies these defaults in addition to those of [Launcher.Launch]:
+// Start starts a cluster with the full profile, and stops it when the test ends. If the test fails, the cluster's files
+// are kept. Start applies these defaults in addition to those of [Launcher.Launch]:
 //   - the mode is KRaft, and [VersionFor] selects the Kafka version
 //   - a KRaft cluster has one dedicated controller, unless the spec has controllers or voters
 //   - in ZooKeeper mode, broker 1 is the controller
@@ -50,16 +50,22 @@ func Start(t *testing.T, spec localkafka.Spec) Fixture {
 // StartIn is like [Start], in a directory from [ClusterDir] that the test has prepared.
 func StartIn(t *testing.T, dir string, spec localkafka.Spec) Fixture {
 	t.Helper()
-	return start(t, dir, VersionFor(spec.Mode), spec)
+	return start(t, dir, VersionFor(spec.Mode), versions.Full, spec)
 }
 
 // StartVersion is like [Start], but uses the given Kafka version.
 func StartVersion(t *testing.T, version string, spec localkafka.Spec) Fixture {
 	t.Helper()
-	return start(t, ClusterDir(t), version, spec)
+	return start(t, ClusterDir(t), version, versions.Full, spec)
 }
 
-func start(t *testing.T, dir, version string, spec localkafka.Spec) Fixture {
+// StartMinimal is like [Start], for the default profile. Use it unless the test needs a feature of the full profile.
+func StartMinimal(t *testing.T, spec localkafka.Spec) Fixture {
+	t.Helper()
+	return start(t, ClusterDir(t), MinimalVersionFor(spec.Mode), versions.Minimal, spec)
+}
+
+func start(t *testing.T, dir, version string, profile versions.Profile, spec localkafka.Spec) Fixture {
 	t.Helper()
 	if spec.Mode == "" {
 		spec.Mode = versions.KRaft
@@ -72,7 +78,7 @@ func start(t *testing.T, dir, version string, spec localkafka.Spec) Fixture {
 	}
 	launcher := Launcher{Distribution: Stock(t, version)}
 	if spec.Classpath == nil {
-		launcher = Patched(t, version)
+		launcher = PatchedWith(t, version, profile)
 	}
 	c, err := launcher.Launch(t.Context(), spec, dir, slog.New(slog.NewTextHandler(t.Output(), nil)))
 	require.NoError(t, err)

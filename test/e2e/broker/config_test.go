@@ -19,11 +19,36 @@ func requireRejected(f framework.Fixture, key, value, reason string) {
 	require.NoError(f, f.Cluster.Configure(f.Context(), map[string]*string{key: nil}), "deleting a key is always allowed")
 }
 
+// testConfigs runs the subtests that apply to both profiles. The cluster must have an observer list, and pluginKey.
+func testConfigs(f framework.Fixture) {
+	f.Subtest("Invalid", testInvalidConfigs)
+	f.Subtest("LegacyAlterConfigs", testLegacyAlterConfigs)
+	f.Subtest("LegacyAlterConfigsKeepsNotes", testNotesAreKept)
+	f.Subtest("PluginConfigStaysHidden", testPluginConfig)
+}
+
+var kraftOnlyConfigs = []string{
+	"observer.racks", "observer.count", "observer.lease.ms", "observer.topic.orders.broker.ids",
+}
+
+func testKRaftOnlyConfigs(f framework.Fixture) {
+	for _, key := range kraftOnlyConfigs {
+		requireRejected(f, key, "1000", "Requires KRaft")
+	}
+}
+
+func testFullOnlyConfigs(f framework.Fixture) {
+	for _, key := range append([]string{"observer.max.lag.ms"}, kraftOnlyConfigs...) {
+		requireRejected(f, key, "1000", "full profile")
+	}
+}
+
 func testInvalidConfigs(f framework.Fixture) {
-	requireRejected(f, "observer.broker.id", "3", "Unknown key")
-	requireRejected(f, "observer.topics", ".*", "Unknown key")
+	requireRejected(f, "observer.broker.id", "3", "observer.broker.id")
+	requireRejected(f, "observer.topics", ".*", "observer.topics")
 	requireRejected(f, "observer.promotion", "sometimes", "Expected none")
-	requireRejected(f, "observer.max.lag.ms", "999", "Expected 1000")
+	requireRejected(f, "observer.max.lag.ms", "999", "observer.max.lag.ms")
+	assert.ErrorContains(f, f.Cluster.Configure(f.Context(), map[string]*string{"observer.broker.ids": new("3;4")}), "3;4")
 	resp, err := f.Admin.AlterBrokerConfigs(f.Context(),
 		[]kadm.AlterConfig{{Name: "observer.broker.ids", Value: new("3")}}, 1)
 	require.NoError(f, err)
@@ -39,13 +64,14 @@ func testStaticConfig(f framework.Fixture) {
 }
 
 // testLegacyAlterConfigs checks that a non-incremental AlterConfigs request, which replaces all cluster defaults, is
-// rejected if it would delete the observer list. ids is the current list.
-func testLegacyAlterConfigs(f framework.Fixture, ids string) {
+// rejected if it would delete the observer list.
+func testLegacyAlterConfigs(f framework.Fixture) {
+	ids := *f.Defaults(f, 1)["observer.broker.ids"]
 	// With eligible leader replicas (KIP-966), Kafka itself rejects a request that omits this key.
 	configs := []kadm.AlterConfig{{Name: "min.insync.replicas", Value: new("1")}}
 	resp, err := f.Admin.AlterBrokerConfigsState(f.Context(), configs)
 	require.NoError(f, err)
-	assert.Contains(f, resp[0].ErrMessage, "would delete, all observer.* configs")
+	assert.Contains(f, resp[0].ErrMessage, "would delete")
 	assert.Equal(f, &ids, f.Defaults(f, 1)["observer.broker.ids"])
 
 	configs = append(configs, kadm.AlterConfig{Name: "observer.broker.ids", Value: &ids})

@@ -1,5 +1,5 @@
-// This file tests the basic behavior of the patch on a KRaft cluster with one full replica and two observers: config
-// handling, metrics, rolling restarts, and saving the records that a leader has lost.
+// This file tests the basic behavior of the patch on a cluster with three brokers: config handling, metrics, rolling
+// restarts, and keeping the records that a leader has lost.
 //
 // A framework.Ledger is a topic with one full replica on broker 1 and one observer. NewLedger(topic, observer) creates
 // it with framework.Written records, and PowerLoss(offset, ...) kills broker 1 and truncates its log to that offset,
@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,20 +31,45 @@ import (
 func TestObserversWithKRaft(t *testing.T) {
 	tier.CI(t)
 	// The long timeouts prevent ISR shrinks and leader changes on a busy machine.
-	f := start(t, localkafka.Spec{
+	f := startMinimal(t, localkafka.Spec{
 		Brokers: 3,
 		Properties: map[string]string{
 			"replica.lag.time.max.ms":   "120000",
 			"broker.session.timeout.ms": "18000",
+			"log.cleaner.backoff.ms":    "500",
 			pluginKey:                   "secret",
 		},
 	})
 	f.Set("observer.broker.ids", "2,3")
-	f.Subtest("PluginConfigStaysHidden", testPluginConfig)
-	f.Subtest("LegacyAlterConfigsKeepsNotes", testNotesAreKept)
+	f.Subtest("Configs", testConfigs)
+	f.Subtest("FullOnlyConfigs", testFullOnlyConfigs)
 	f.Subtest("LeaderGauges", testLeaderGauges)
 	f.Subtest("RollingRestartOfObservers", testRollingRestart)
-	f.Subtest("Save", testSave)
+	f.Set("observer.broker.ids", "3")
+	f.Subtest("CompactedEpoch", func(f framework.Fixture) { testCompactedEpoch(f, 3) })
+	f.Subtest("LastCopy", testLastCopy)
+}
+
+// TestFullProfile tests the parts of the patch that the full profile replaces.
+func TestFullProfile(t *testing.T) {
+	tier.CI(t)
+	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
+		t.Run(string(mode), func(t *testing.T) {
+			f := start(t, localkafka.Spec{Mode: mode, Brokers: 3, Properties: map[string]string{
+				"observer.broker.ids":       "1",
+				"replica.lag.time.max.ms":   "120000",
+				"broker.session.timeout.ms": "18000",
+				pluginKey:                   "secret",
+			}})
+			f.Subtest("StaticConfig", testStaticConfig)
+			f.Set("observer.broker.ids", "3")
+			f.Subtest("Configs", testConfigs)
+			if mode == versions.ZK {
+				f.Subtest("KRaftOnlyConfigs", testKRaftOnlyConfigs)
+			}
+			f.Subtest("Save", testSave)
+		})
+	}
 }
 
 // testLeaderGauges checks the leader's observer metrics. The cluster must have no topics, and observers 2 and 3.
@@ -58,7 +84,6 @@ func testLeaderGauges(f framework.Fixture) {
 		"ObserverMaxLagRecords":     0,
 		"ObserverMaxLagMs":          0,
 		"ObserverDivergedCount":     0,
-		"ObserverSavedBytes":        0,
 		"ObserverPatchGeneration":   versions.Generation,
 		"UnderReplicatedPartitions": 0,
 	}
@@ -101,6 +126,68 @@ func testRollingRestart(f framework.Fixture) {
 	rejected, err := framework.CountLogLines(f.Cluster.Node(1), 0, "NotEnoughReplicas")
 	require.NoError(f, err)
 	require.Zero(f, rejected, "rejected writes")
+}
+
+// testLastCopy gives the only full replica a new disk. Observer 3 must keep its log, also after a restart, and after a
+// promotion.
+func testLastCopy(f framework.Fixture) {
+	l := f.NewLedger("ledger", 3)
+	requireKept := func() {
+		epoch := f.Describe(f, 1, l.Topic).Partitions[0].LeaderEpoch
+		f.Await("the observer has stopped", func(t *assert.CollectT) {
+			require.Equal(t, fmt.Sprint(epoch, ":0:unsaved"), f.ObserverState(3)["diverged.ledger-0"])
+			require.Positive(t, f.Gauge(t, 3, "ObserverDivergedCount"))
+		})
+		require.Equal(f, l.Acknowledged, f.Replica(f, 3, l.Topic))
+	}
+
+	f.Stop(1)
+	require.NoError(f, f.Cluster.ReplaceDisk(1))
+	f.Restart(1)
+	f.Write(l.Topic, 1)
+	requireKept()
+
+	// The leader's log becomes longer than the observer's.
+	f.Stop(3)
+	f.Write(l.Topic, framework.Written)
+	f.Restart(3)
+	requireKept()
+
+	// A new leader epoch restarts the fetcher.
+	f.Set("observer.broker.ids", "")
+	f.Stop(1)
+	f.Restart(1)
+	f.Write(l.Topic, 1)
+	requireKept()
+}
+
+// testCompactedEpoch lets compaction remove a whole leader epoch while the observer is down. Kafka then truncates the
+// observer below its high watermark, although no record was lost, so the observer must not stop.
+func testCompactedEpoch(f framework.Fixture, observer int32) {
+	const topic = "compacted"
+	// Make offset 1 the only record of its leader epoch. Idempotence is disabled, because the cleaner retains the last
+	// batch of an idempotent producer.
+	f.Create(topic, []int32{2, 1, observer}, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0")
+	client := f.Client(kgo.DisableIdempotentWrite())
+	require.NoError(f, f.Produce(client, topic, "constant", 10))
+	f.MoveLeader(topic, 1, 2, observer)
+	require.NoError(f, f.Produce(client, topic, "overwritten", 10))
+	f.AwaitCommitted(observer, topic, 2)
+	f.Stop(observer)
+
+	f.Reassign(topic, 2, observer)
+	f.Await("the cleaner removes offset 1", func(t *assert.CollectT) {
+		require.NoError(t, f.Produce(client, topic, "overwritten", 10))
+		log := f.Replica(t, 2, topic)
+		require.Contains(t, log, int64(0))
+		require.NotContains(t, log, int64(1))
+	})
+	f.Reassign(topic, 1, observer) // the new replica on broker 1 never sees the epoch of offset 1
+
+	f.Restart(observer)
+	f.AwaitLogLine(observer, "Truncating partition compacted-0 with TruncationState(offset=1,")
+	f.AwaitReplicated(observer, topic, slices.Max(slices.Collect(maps.Keys(f.Replica(f, 1, topic)))))
+	f.AwaitGauges(observer, framework.Gauges{"ObserverDivergedCount": 0})
 }
 
 // testSave makes the leader lose records. The observer must stop fetching, and save the lost records to files.

@@ -17,7 +17,7 @@ import (
 // completes with observer.promotion=always.
 func TestRestartGate(t *testing.T) {
 	tier.Shard(t, "broker")
-	f := start(t, localkafka.Spec{Brokers: 3})
+	f := startMinimal(t, localkafka.Spec{Brokers: 3})
 	f.Set("observer.broker.ids", "3")
 	f.Create("gated", []int32{1, 2, 3})
 	f.Write("gated", 10)

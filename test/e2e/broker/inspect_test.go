@@ -22,7 +22,7 @@ import (
 // TestInspect verifies that real brokers respond as kafka.Client.Inspect assumes. Broker 2 is the observer.
 func TestInspect(t *testing.T) {
 	tier.Shard(t, "broker")
-	f := start(t, localkafka.Spec{
+	f := startMinimal(t, localkafka.Spec{
 		Brokers: 2,
 		Properties: map[string]string{
 			"log.retention.check.interval.ms": "500",

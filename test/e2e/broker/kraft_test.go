@@ -1,17 +1,14 @@
-// This file tests the patch on a KRaft cluster with five brokers in three racks. It checks config validation, leader
-// elections, throttles, per-topic observer lists, replica placement, and the effects of an offline observer.
+// This file tests the patch on a KRaft cluster with five brokers in three racks. It checks leader elections,
+// throttles, per-topic observer lists, replica placement, and the effects of an offline observer.
 
 package broker
 
 import (
-	"maps"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
@@ -23,12 +20,9 @@ func TestKRaft(t *testing.T) {
 	f := start(t, localkafka.Spec{
 		Brokers:    5,
 		Racks:      map[int32]string{1: "east", 2: "east", 3: "west", 4: "west", 5: "north"},
-		Properties: map[string]string{"observer.broker.ids": "1", "log.cleaner.backoff.ms": "500"},
+		Properties: map[string]string{"log.cleaner.backoff.ms": "500"},
 	})
-	f.Subtest("StaticConfig", testStaticConfig)
 	f.Set("observer.broker.ids", "3,4,5")
-	f.Subtest("InvalidConfigs", testInvalidConfigs)
-	f.Subtest("LegacyAlterConfigs", func(f framework.Fixture) { testLegacyAlterConfigs(f, "3,4,5") })
 	f.Subtest("PreferredElection", testPreferredElection)
 	f.Subtest("Throttle", testThrottle)
 	f.Subtest("TwoSites", testTwoSites)
@@ -45,6 +39,7 @@ func TestKRaft(t *testing.T) {
 			require.ElementsMatch(f, []int32{3, 4}, p.Replicas[2:])
 		}
 	})
+	f.Subtest("CompactedEpoch", func(f framework.Fixture) { testCompactedEpoch(f, 4) })
 	f.Subtest("OfflineObserver", testOfflineObserver)
 }
 
@@ -135,16 +130,6 @@ func testOfflineObserver(f framework.Fixture) {
 	f.Create("excluded", []int32{2, 4}, "unclean.leader.election.enable=true")
 	f.Create("included", []int32{2, 4}, "unclean.leader.election.enable=true")
 
-	// Make offset 1 the only record of its leader epoch, so that compaction removes the entire epoch. Idempotence is
-	// disabled, because the cleaner retains the last batch of an idempotent producer.
-	f.Create("compacted", []int32{2, 1, 4},
-		"cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0")
-	client := f.Client(kgo.DisableIdempotentWrite())
-	require.NoError(f, f.Produce(client, "compacted", "constant", 10))
-	f.MoveLeader("compacted", 1, 2, 4)
-	require.NoError(f, f.Produce(client, "compacted", "overwritten", 10))
-	f.AwaitCommitted(4, "compacted", 2)
-
 	f.Kill(4)
 	f.Converge()
 	f.Subtest("IdlePartitionIsUnderReplicated", func(f framework.Fixture) {
@@ -156,21 +141,8 @@ func testOfflineObserver(f framework.Fixture) {
 		}
 	})
 
-	f.Reassign("compacted", 2, 4)
-	f.Await("the cleaner removes offset 1", func(t *assert.CollectT) {
-		require.NoError(t, f.Produce(client, "compacted", "overwritten", 10))
-		log := f.Replica(t, 2, "compacted")
-		require.Contains(t, log, int64(0))
-		require.NotContains(t, log, int64(1))
-	})
-	f.Reassign("compacted", 1, 4) // the new replica on broker 1 never sees the epoch of offset 1
 	f.Stop(2)
 	f.Restart(4)
-	f.Subtest("CompactedEpochDoesNotStopObserver", func(f framework.Fixture) {
-		f.AwaitLogLine(4, "Truncating partition compacted-0 with TruncationState(offset=1,")
-		f.AwaitReplicated(4, "compacted", slices.Max(slices.Collect(maps.Keys(f.Replica(f, 1, "compacted")))))
-		f.AwaitGauges(4, framework.Gauges{"ObserverDivergedCount": 0})
-	})
 	f.Subtest("ControllerHonorsOverride", func(f framework.Fixture) {
 		f.AwaitLeader("excluded", 4)
 		f.AwaitLeader("included", -1)

@@ -23,6 +23,13 @@ func startIn(t *testing.T, dir string, spec localkafka.Spec) framework.Fixture {
 	return framework.StartIn(t, dir, spec)
 }
 
+// startMinimal is like start, for the default profile.
+func startMinimal(t *testing.T, spec localkafka.Spec) framework.Fixture {
+	spec.JMX = true
+	spec.Properties = framework.LedgerProperties(spec.Properties)
+	return framework.StartMinimal(t, spec)
+}
+
 // clearObservers sets an empty observer list for the topic.
 func clearObservers(f framework.Fixture, topic string) {
 	f.Set("observer.topic."+topic+".broker.ids", "")

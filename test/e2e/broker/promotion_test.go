@@ -19,7 +19,7 @@ func TestPromotedObserverLosesNothing(t *testing.T) {
 		follower = 2
 		observer = 3
 	)
-	f := framework.Start(t, localkafka.Spec{Brokers: 3})
+	f := framework.StartMinimal(t, localkafka.Spec{Brokers: 3})
 	f.Command(exit.Done, "demote", "3", "--yes")
 	f.Command(exit.Done, "policy", "on", "--yes")
 	f.Create(topic, []int32{leader, follower, observer}, "min.insync.replicas=2")

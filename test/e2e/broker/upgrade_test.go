@@ -16,7 +16,7 @@ import (
 
 // TestRollingUpgradeThroughTheProfiles upgrades a cluster under load from unpatched jars to the minimal profile of the
 // patch, then to the full profile, and back. No record may be lost, and the observer must stay out of the ISR on
-// patched jars. The test uses only the observer.ids file and Kafka's own requests.
+// patched jars. The test uses only Kafka's own requests, and stores the list while all nodes are unpatched.
 func TestRollingUpgradeThroughTheProfiles(t *testing.T) {
 	tier.Shard(t, "broker")
 	t.Run("kraft", func(t *testing.T) { rollThroughProfiles(t, framework.Version, versions.KRaft) })
@@ -35,7 +35,7 @@ func rollThroughProfiles(t *testing.T, version string, mode versions.Mode) {
 		},
 		Properties: map[string]string{"min.insync.replicas": "1"},
 	})
-	require.NoError(f, framework.WriteObserverIDs(f.Cluster.Nodes, observer))
+	require.NoError(f, f.Cluster.Configure(f.Context(), map[string]*string{"observer.broker.ids": new("3")}))
 	f.Create("orders", []int32{1, 2, observer})
 	f.AwaitISR("orders", 1, 2, observer)
 	traffic := f.StartTraffic("orders", 100)

@@ -37,7 +37,10 @@ func startWatch(f framework.Fixture) {
 // to 4 are each in their own rack, and 4 is the observer. The dedicated controller survives.
 func TestLossOfTwoRacks(t *testing.T) {
 	tier.Shard(t, "integrations")
-	f := framework.Start(t, localkafka.Spec{Brokers: 4, Properties: map[string]string{"default.replication.factor": "3"}})
+	f := framework.StartMinimal(t, localkafka.Spec{
+		Brokers:    4,
+		Properties: map[string]string{"default.replication.factor": "3"},
+	})
 	f.Command(exit.Done, "demote", "4", "--yes")
 	for _, topic := range []string{"payments", "balances", "lines"} {
 		f.CreatePartitions(topic, [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/pipeline/compile"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
@@ -21,16 +22,19 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestApplyFromGit runs the whole pipeline with real Gradle, on a network that blocks Kafka's own build.
+// TestApplyFromGit runs the whole pipeline with real Gradle, on a network that blocks Kafka's own build. It builds
+// what 'make kafka' builds, and the clusters of 'make test' run these jars.
 func TestApplyFromGit(t *testing.T) {
 	version := framework.Version
 	out := t.TempDir()
-	dir := filepath.Join(out, maventest.Target(t, version).String())
+	target := maventest.Target(t, version)
+	target.Profile = versions.Minimal
+	dir := filepath.Join(out, target.String())
 	var tag clitest.Tag
 	var result clitest.Result
 	framework.ShareJars(t, version, func() string {
 		tag = clitest.NewTag(t, version, clitest.BlockedWrapper)
-		args := []string{"apply", "--version", version, "--profile", "full", "--out", out}
+		args := []string{"apply", "--version", version, "--out", out}
 		result = clitest.Run(t, append(args, tag.Flags()...)...)
 		require.Equal(t, exit.Done, result.Code, result.Stderr)
 		return dir
@@ -60,9 +64,9 @@ func TestApplyFromGit(t *testing.T) {
 	if current.Locks(filepath.Base(dir), maventest.JDK(t).Major) {
 		assert.NotContains(t, screen, "unlocked", "the jars are those that --no-gradle recorded in outputs.lock")
 	} else {
-		for _, jar := range framework.Patched(t, version).PatchedJars() {
+		for _, jar := range framework.PatchedWith(t, version, target.Profile).PatchedJars() {
 			name := filepath.Base(jar)
-			withoutGradle := clitest.ReadFile(t, framework.Bundle(t, version), name)
+			withoutGradle := clitest.ReadFile(t, framework.BundleWith(t, version, target.Profile), name)
 			assert.True(t, withoutGradle == clitest.ReadFile(t, dir, name), "%s differs", name)
 		}
 	}

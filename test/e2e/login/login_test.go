@@ -117,7 +117,7 @@ func newLoginFixture(t *testing.T) *loginFixture {
 	require.NoError(t, err)
 	listeners := properties["listeners"]
 	delete(properties, "listeners") // the fixture adds its own
-	framework.Start(t, localkafka.Spec{
+	framework.StartMinimal(t, localkafka.Spec{
 		Brokers:    1,
 		Voters:     1,
 		Classpath:  jars,

@@ -44,7 +44,7 @@ func replaceEveryBroker(t *testing.T, mode versions.Mode) {
 	for id := range int32(4) {
 		spec.Racks[id+5] = localkafka.Rack(id + 1)
 	}
-	o := operator{framework.Start(t, spec)}
+	o := operator{framework.StartMinimal(t, spec)}
 	o.Set("observer.broker.ids", "4")
 	o.Create("ledger", []int32{1, 2, 3})
 	o.CreatePartitions("wide", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})

@@ -70,7 +70,7 @@ func testStoppedController(o operator, _ string) {
 // controller, and that it does once a majority is frozen.
 func TestFrozenController(t *testing.T) {
 	tier.Shard(t, "operate")
-	o := operator{framework.Start(t, localkafka.Spec{Brokers: 2, Controllers: 3, KafkaDefaults: true})}
+	o := operator{framework.StartMinimal(t, localkafka.Spec{Brokers: 2, Controllers: 3, KafkaDefaults: true})}
 	o.Create("orders", []int32{1, 2})
 	active, err := o.Cluster.ActiveController(o.Context())
 	require.NoError(o, err)

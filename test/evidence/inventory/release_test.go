@@ -191,6 +191,7 @@ func TestReleaseTasks(t *testing.T) {
 
 func TestPlans(t *testing.T) {
 	withZooKeeper := lo.Without(scenario.Basic, "S6")
+	soak := []string{scenario.WatchSoak}
 	for _, tc := range []struct {
 		name    string
 		targets []string
@@ -199,10 +200,10 @@ func TestPlans(t *testing.T) {
 		{
 			name:    "minimal",
 			targets: []string{"4.1.0-kraft-minimal", "3.7.1-zk-minimal"},
-			ids:     slices.Concat(scenario.Basic, withZooKeeper),
+			ids:     slices.Concat(scenario.Basic, soak, withZooKeeper, soak),
 		},
 		{name: "zookeeper", targets: []string{"3.9.2-zk-full"}, ids: withZooKeeper},
-		{name: "3.9.2-kraft-minimal", targets: []string{"3.9.2-kraft-minimal"}, ids: scenario.Basic},
+		{name: "3.9.2-kraft-minimal", targets: []string{"3.9.2-kraft-minimal"}, ids: slices.Concat(scenario.Basic, soak)},
 	} {
 		t.Run(tc.name+" runs the basic scenarios", func(t *testing.T) {
 			plans, err := Plans(tc.name)

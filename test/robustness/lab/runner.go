@@ -144,7 +144,7 @@ func (r *Runner) plans(t versions.Target, scenarios []scenario.Scenario) []scena
 	firstSeed := cmp.Or(r.Seed, 1+rand.Uint64N(1<<32))
 	for _, s := range scenarios {
 		runs := 1
-		if s.ID == scenario.Soak {
+		if scenario.IsRandom(s.ID) {
 			runs = max(r.Seeds, 1)
 		}
 		for i := range uint64(runs) {

@@ -1,5 +1,4 @@
-// This file contains the manual procedures for the minimal profile of the patch, in which brokers read the observer
-// list from the file observer.ids.
+// This file contains the procedures that an operator carries out without observerctl.
 
 package scenario
 

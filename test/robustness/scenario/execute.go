@@ -67,16 +67,14 @@ func (l *Lab) recordFinalState() {
 	for _, p := range l.producers {
 		p.Stop()
 	}
-	l.Await("all replicas have the same log end", func(p history.Partition) bool {
-		for _, b := range p.Replicas {
-			if end, ok := p.LEO[b]; !ok || end != p.HW {
-				return false
-			}
-		}
-		return p.Leader >= 0
-	})
+	l.Await("all replicas have the same log end", hasConverged)
 	parts := l.View()
 	l.sampler.Stop()
+	l.recordLogs(parts)
+}
+
+// recordLogs records what consumers read from the partitions, and the segments of each replica.
+func (l *Lab) recordLogs(parts []history.Partition) {
 	for _, p := range parts {
 		for _, committed := range []bool{false, true} {
 			l.must(traffic.Read(l.ctx, l.Cluster.Addrs(), p.Topic, p.ID, traffic.ReadOptions{
@@ -105,4 +103,14 @@ func (l *Lab) recordFinalState() {
 			l.Rec.Record(history.Event{Log: &log})
 		}
 	}
+}
+
+// hasConverged reports whether a partition has a leader, and every replica ends at the high watermark.
+func hasConverged(p history.Partition) bool {
+	for _, b := range p.Replicas {
+		if end, ok := p.LEO[b]; !ok || end != p.HW {
+			return false
+		}
+	}
+	return p.Leader >= 0
 }

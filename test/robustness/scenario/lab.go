@@ -106,14 +106,8 @@ func (l *Lab) phase(phase string, f fault.Fault, do func(context.Context, *local
 	l.Rec.Record(history.Event{Fault: &history.Fault{Name: f.Name, Phase: phase, Targets: f.Nodes, Began: began}})
 }
 
-// SetObservers sets observer.broker.ids, and sets observer.promotion according to the plan. With the minimal profile,
-// it writes observer.ids instead.
+// SetObservers sets observer.broker.ids, and sets observer.promotion according to the plan.
 func (l *Lab) SetObservers(observers ...int32) {
-	if l.Plan.isMinimal() {
-		l.writeObserverIDs(observers)
-		return
-	}
-
 	c := history.Config{Observers: append([]int32{}, observers...), Promote: l.Plan.Promote, Began: l.Rec.Now()}
 	l.Log.Info("list", "observers", observers, "promote", c.Promote)
 	ids := lo.Map(observers, func(id int32, _ int) string { return fmt.Sprint(id) })
@@ -195,7 +189,9 @@ func (l *Lab) AwaitWrites() {
 	l.must(l.Cluster.Await(l.ctx, waitTimeout, "writes are acknowledged", func(context.Context) error {
 		done := map[int32]bool{}
 		for _, op := range acked(l.Rec.History()[since:]) {
-			done[op.Partition] = true
+			if op.Topic == l.Plan.Topic {
+				done[op.Partition] = true
+			}
 		}
 		if len(done) < len(l.Plan.Assignment) {
 			return fmt.Errorf("only in partitions %v", done)

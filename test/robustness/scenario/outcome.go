@@ -44,7 +44,7 @@ type Outcome struct {
 	Preconditions []check.Finding `json:"preconditions"`
 	Findings      []check.Finding `json:"findings"`
 	Measurements  []Measurement   `json:"measures"`
-	// Cycles is the number of fault and recovery cycles in S16.
+	// Cycles is the number of fault and recovery cycles in a soak.
 	Cycles int `json:"cycles,omitempty"`
 	// Notes are observations that do not affect the verdict.
 	Notes []string `json:"notes,omitempty"`
@@ -101,7 +101,7 @@ func (e *Evaluation) checkInvariants(expected []string) {
 		check.Replicas(h, topic),
 		check.WritesResume(h, outageLimit),
 	)
-	if !e.Plan.TextFile {
+	if !e.Plan.TextFile && !e.Plan.Watch {
 		findings = append(findings, check.Observers(h, topic, e.Plan.observerRules()))
 	}
 	for _, f := range findings {

@@ -19,6 +19,9 @@ import (
 // Soak is the ID of the scenario with random faults. Its runs differ by Plan.Seed.
 const Soak = "S16"
 
+// IsRandom reports whether the runs of a scenario depend on Plan.Seed and Plan.Seconds.
+func IsRandom(id string) bool { return id == Soak || id == WatchSoak }
+
 // cycleMark is the name of the history mark that starts a fault cycle. The mark's text is the cycle's key in cycles.
 const cycleMark = "cycle"
 
@@ -103,41 +106,17 @@ func randomScenarios() []Scenario {
 			"while a broker is frozen, the ISR is sufficient again",
 		Setup: func(p *Plan) {
 			p.Promote = true
-			p.Linked = 2
-			p.Observers = []int32{3, 4}
-			p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
-			p.Settings["replica.lag.time.max.ms"] = "2000" // faster demotions allow more cycles
-			if p.Mode == versions.KRaft {
-				p.Controllers = 3
-				maps.Copy(p.Settings, framework.FailoverProfile())
-			} else {
-				p.Settings["zookeeper.session.timeout.ms"] = fmt.Sprint(sessionTimeout.Milliseconds())
-			}
+			setUpCycles(p)
 		},
 		Run: func(l *Lab) {
 			l.Produce("load", 20, 0) // a light load allows more cycles
 			l.AwaitWrites()
 			l.AwaitISRWithout(3, 4)
 			defer l.recordExpiries(time.Now(), l.Rec.Now()) // also if the run is aborted
-			r := rand.New(rand.NewPCG(l.Plan.Seed, 16))
-			kinds := slices.Sorted(maps.Keys(cycles))
-			for end := l.Rec.Now() + float64(l.Plan.Seconds)*1000; l.Rec.Now() < end; {
-				kind := kinds[r.IntN(len(kinds))]
-				l.Log.Info("cycle", "kind", kind)
-				l.Rec.Mark(cycleMark, 0, kind)
-				cycles[kind](l, r)
-				l.AwaitWrites() // a healed link stays silent until TCP retransmits, so the ISR may still be about to shrink
-				l.AwaitISRWithout(3, 4)
-				l.AwaitWrites()
-			}
+			l.runCycles()
 		},
 		Check: func(e *Evaluation) {
-			kinds := map[string]int{}
-			for _, event := range e.History.Marks(cycleMark) {
-				kinds[event.Mark.Text]++
-			}
-			e.Cycles = len(e.History.Marks(cycleMark))
-			e.require("there were several cycles", e.Cycles >= 3, "seed %d, %d cycles: %v", e.Plan.Seed, e.Cycles, kinds)
+			e.requireCycles()
 			in, _ := e.count(func(s history.Sample) bool { return slices.ContainsFunc(e.Plan.Observers, s.InISR) })
 			flapped := flaps(e.History, e.Plan)
 			e.expect(check.NewFinding("no observer flaps: it joins at most once for each fault of a cycle", len(flapped) == 0,
@@ -152,6 +131,48 @@ func randomScenarios() []Scenario {
 			}
 		},
 	}}
+}
+
+// setUpCycles adjusts a plan to what the cycles expect.
+func setUpCycles(p *Plan) {
+	p.Linked = 2
+	p.Observers = []int32{3, 4}
+	p.Assignment = [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}}
+	p.Settings["replica.lag.time.max.ms"] = "2000" // faster demotions allow more cycles
+	if p.Mode == versions.KRaft {
+		p.Controllers = 3
+		maps.Copy(p.Settings, framework.FailoverProfile())
+	} else {
+		p.Settings["zookeeper.session.timeout.ms"] = fmt.Sprint(sessionTimeout.Milliseconds())
+	}
+}
+
+// minCycles is the number of cycles below which a run is inconclusive.
+const minCycles = 3
+
+// runCycles runs cycles drawn from Plan.Seed for Plan.Seconds, and at least minCycles of them.
+func (l *Lab) runCycles() {
+	r := rand.New(rand.NewPCG(l.Plan.Seed, 16))
+	kinds := slices.Sorted(maps.Keys(cycles))
+	end := l.Rec.Now() + float64(l.Plan.Seconds)*1000
+	for n := 0; n < minCycles || l.Rec.Now() < end; n++ {
+		kind := kinds[r.IntN(len(kinds))]
+		l.Log.Info("cycle", "kind", kind)
+		l.Rec.Mark(cycleMark, 0, kind)
+		cycles[kind](l, r)
+		l.AwaitWrites() // a healed link stays silent until TCP retransmits, so the ISR may still be about to shrink
+		l.AwaitISRWithout(3, 4)
+		l.AwaitWrites()
+	}
+}
+
+func (e *Evaluation) requireCycles() {
+	kinds := map[string]int{}
+	for _, event := range e.History.Marks(cycleMark) {
+		kinds[event.Mark.Text]++
+	}
+	e.Cycles = len(e.History.Marks(cycleMark))
+	e.require("there were several cycles", e.Cycles >= minCycles, "seed %d, %d cycles: %v", e.Plan.Seed, e.Cycles, kinds)
 }
 
 // recordExpiries copies the session expiries since began from the controllers' logs. beganAt is that time in the

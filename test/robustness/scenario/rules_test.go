@@ -62,6 +62,10 @@ var corruptions = map[string]corruption{
 		}
 	}),
 
+	// Promotion by watch.
+	"watch has promoted":    dropMarks("audit"),
+	"every topic ends with": lastSample(allInSync),
+
 	// Crashes.
 	"the observer is never elected":   lastSample(ledBy(scenario.Observer)),
 	"longest pause of writes after":   writesStop,

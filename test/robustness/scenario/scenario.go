@@ -48,8 +48,7 @@ type Plan struct {
 	Scenario string        `json:"scenario"`
 	Release  string        `json:"release"`
 	Mode     versions.Mode `json:"mode"`
-	// Profile is the patch profile of the jars; empty means full. With the minimal profile, a scenario uses only the
-	// observer.ids file and Kafka's own requests.
+	// Profile is the patch profile of the jars; empty means full.
 	Profile versions.Profile `json:"profile,omitempty"`
 	// Topic has one partition per entry of Assignment, each a list of broker ids.
 	Topic      string    `json:"topic"`
@@ -60,6 +59,8 @@ type Plan struct {
 	// Observers lists the initial observers. Promote enables automatic promotion.
 	Observers []int32 `json:"observers"`
 	Promote   bool    `json:"promote,omitempty"`
+	// Watch is set if 'observerctl watch' changes the observer list, which the history then does not show.
+	Watch bool `json:"watch,omitempty"`
 	// TextFile configures observers through the ids file instead of dynamic configs.
 	TextFile    bool `json:"text_file,omitempty"`
 	Brokers     int  `json:"brokers"`
@@ -134,8 +135,8 @@ var Basic = []string{"S1", "S2", "S3", "S4", "S5", "S6", "S7", "S8", "S34"}
 
 // WhyNot returns why the scenario does not apply to a plan, or "" if it does.
 func (s Scenario) WhyNot(p Plan) string {
-	if p.isMinimal() && !slices.Contains(Basic, s.ID) {
-		return "the minimal profile runs only S1 to S8 and S34"
+	if p.isMinimal() && !slices.Contains(Basic, s.ID) && s.ID != WatchSoak {
+		return "the minimal profile runs only S1 to S8, S34 and S35"
 	}
 	if s.SkipReason == nil {
 		return ""
@@ -162,7 +163,8 @@ func (p Plan) nodes() []int32 {
 func All() []Scenario {
 	all := slices.Concat(crashScenarios(), changeScenarios(), promotionScenarios(), dataLossScenarios(),
 		upgradeScenarios(), randomScenarios(), regionScenarios(), partitionScenarios(), failoverScenarios(),
-		[]Scenario{differentFilesScenario(), twoSitesScenario(), migrationScenario(), logDirScenario(), scaleScenario()})
+		[]Scenario{differentFilesScenario(), twoSitesScenario(), migrationScenario(), logDirScenario(), scaleScenario()},
+		[]Scenario{watchSoakScenario()})
 	slices.SortStableFunc(all, func(a, b Scenario) int { return a.row() - b.row() })
 	return all
 }
