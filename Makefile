@@ -106,9 +106,9 @@ bench: build
 	$(LONG_TEST) -run TestSwitchover ./test/e2e/operate >bin/switchover.log
 	@echo 'Switchovers on four local brokers, under traffic. The limit is 5 s.'
 	@grep 'partitions led from' bin/switchover.log
-	ci/prerequisites tests sshd >/dev/null
-	$(LONG_TEST) -run TestMinimalProfile/kraft ./test/e2e/minimal >bin/minimal.log
-	@echo 'watch --promote while two hosts are silent. After the ISR has shrunk, the limit is one scan interval (5 s) plus 6 s.'
+	ci/prerequisites tests >/dev/null
+	$(LONG_TEST) -run TestReadme/kraft ./test/e2e/minimal >bin/minimal.log
+	@echo 'Two zones and the active controller are silent. After the ISR has shrunk, the limits are 11 s with watch, and 3 s with policy on.'
 	@grep 'writes resumed' bin/minimal.log
 	$(GO) test -timeout 1h -count 1 -v ./test/bench/failover -measure >bin/failover.log
 	@grep -e '^|' -e '^The bound' bin/failover.log

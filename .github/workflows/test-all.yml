@@ -28,6 +28,8 @@ jobs:
           - test-guard
           - test-operate
           - test-minimal
+          - test-stock
+          - test-by-hand
           - test-layout
           - test-routine
           - test-integrations

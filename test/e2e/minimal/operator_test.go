@@ -1,0 +1,164 @@
+package minimal
+
+import (
+	"flag"
+	"fmt"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/clitest"
+)
+
+// commandLine matches a command of observerctl or of Kafka. A comment at its end gives an exit code other than 0.
+var commandLine = regexp.MustCompile(`(?m)^ *((?:observerctl|kafka-\S+\.sh) [^#\n]*)(# exits with 1)?`)
+
+const (
+	readme = "README.md"
+	guide  = "docs/ship/minimal-profile.md"
+)
+
+var cooldown = flag.Duration("cooldown", 45*time.Second, "the cooldown of watch; 0 keeps its default of five minutes")
+
+// An operator types the commands of the documentation.
+type operator struct {
+	framework.Fixture
+	observerctl string
+	// home is the operator's home directory.
+	home  string
+	watch *framework.Daemon
+}
+
+func newOperator(f framework.Fixture) *operator {
+	o := &operator{Fixture: f, observerctl: framework.Observerctl(f), home: f.TempDir()}
+	o.Connection = []string{"--bootstrap-server", o.Cluster.Node(4).Addr()}
+	f.Chdir(o.home)
+	return o
+}
+
+// inBothModes runs a test with KRaft and with ZooKeeper.
+func inBothModes(t *testing.T, test func(*testing.T, versions.Mode)) {
+	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
+		t.Run(string(mode), func(t *testing.T) { test(t, mode) })
+	}
+}
+
+// usualCluster returns four brokers with Kafka's default settings, except for those that every production cluster sets.
+func usualCluster(mode versions.Mode) localkafka.Spec {
+	return localkafka.Spec{Mode: mode, Brokers: 4, KafkaDefaults: true, Properties: map[string]string{
+		"default.replication.factor": "3", "min.insync.replicas": "2", "num.partitions": "4",
+		"log.cleaner.dedupe.buffer.size": "4194304", // the default does not fit into the test's heaps
+	}}
+}
+
+type command struct {
+	words []string
+	code  int
+}
+
+// commandsIn returns the commands in one section of a page, with the addresses of this cluster.
+func (o *operator) commandsIn(page, section string) (commands []command) {
+	_, text, found := strings.Cut(clitest.ReadFile(o, framework.RepositoryPath(o, page)), "## "+section+"\n")
+	require.True(o, found, section)
+	text, _, _ = strings.Cut(text, "\n##")
+	text = strings.NewReplacer("kafka-1:9092", o.Cluster.Node(1).Addr(), "kafka-4:9092", o.Cluster.Node(4).Addr()).
+		Replace(text)
+
+	for _, line := range commandLine.FindAllStringSubmatch(text, -1) {
+		c := command{words: strings.Fields(line[1]), code: exit.Done}
+		if line[2] != "" {
+			c.code = exit.Failed
+		}
+		commands = append(commands, c)
+	}
+	require.NotEmpty(o, commands, section)
+	return commands
+}
+
+// follow runs the commands of a section.
+func (o *operator) follow(page, section string) {
+	for _, c := range o.commandsIn(page, section) {
+		switch last := len(c.words) - 1; {
+		case c.words[0] != "observerctl":
+			out, err := o.Cluster.Node(4).RunTool(o.Context(), o.toolClass(c.words[0]), c.words[1:]...)
+			require.NoError(o, err, "%s\n%s", c.words, out)
+			require.NotRegexp(o, `Error|Exception`, out) // some tools exit with 0 after an error
+		case c.words[last] == "&":
+			args := append(o.environment(c.words[1:last]), "--listen", "127.0.0.1:0")
+			if *cooldown > 0 {
+				args = append(args, "--cooldown", cooldown.String())
+			}
+			o.watch = framework.StartDaemon(o, "env", args...)
+		default:
+			code, _ := o.run(c.words[1:]...)
+			require.Equal(o, c.code, code)
+		}
+	}
+}
+
+// environment returns the arguments with which env runs observerctl in the operator's home directory.
+func (o *operator) environment(args []string) []string {
+	return append([]string{"-u", "XDG_CONFIG_HOME", "-u", "XDG_STATE_HOME", "HOME=" + o.home, o.observerctl}, args...)
+}
+
+// run runs observerctl, and answers its question with yes.
+func (o *operator) run(args ...string) (code int, output string) {
+	began := time.Now()
+	cmd := exec.CommandContext(o.Context(), "env", o.environment(args)...)
+	cmd.Stdin = strings.NewReader("yes\n")
+	out, _ := cmd.CombinedOutput() // the caller checks the exit code
+	o.Logf("$ observerctl %s (%.1f s)\n%s", strings.Join(args, " "), time.Since(began).Seconds(), out)
+	return cmd.ProcessState.ExitCode(), string(out)
+}
+
+func (o *operator) toolClass(script string) string {
+	if script == "kafka-consumer-groups.sh" && o.Cluster.Spec.Mode == versions.ZK {
+		return "kafka.admin.ConsumerGroupCommand"
+	}
+	return map[string]string{
+		"kafka-configs.sh":         "kafka.admin.ConfigCommand",
+		"kafka-leader-election.sh": "org.apache.kafka.tools.LeaderElectionCommand",
+		"kafka-consumer-groups.sh": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
+	}[script]
+}
+
+// awaitObserver waits until broker 4 is the observer of every partition, and all other replicas are in sync.
+func (o *operator) awaitObserver() {
+	o.Await("broker 4 is the observer", func(t *assert.CollectT) {
+		all, err := o.Admin.ListTopicsWithInternal(o.Context())
+		require.NoError(t, err)
+		all.EachPartition(func(p kadm.PartitionDetail) {
+			require.Equal(t, []int32{4}, lo.Without(p.Replicas, p.ISR...), "%+v", p)
+		})
+	})
+	o.awaitStatus(status.OK)
+}
+
+// awaitStatus waits for a report with the verdict, and with at least the given findings.
+func (o *operator) awaitStatus(verdict status.Severity, ids ...status.ID) {
+	o.Await(fmt.Sprint("status is ", verdict, ids), func(t *assert.CollectT) {
+		var report status.Report
+		o.CommandJSON(t, &report, "status")
+		require.Equal(t, verdict, report.Verdict, report.Findings)
+		require.Subset(t, report.Findings.IDs(), ids)
+	})
+}
+
+// createTopic lets Kafka place a topic with the default replication factor.
+func (o *operator) createTopic(topic string, partitions int32) {
+	_, err := o.Admin.CreateTopic(o.Context(), partitions, -1, nil, topic)
+	require.NoError(o, err)
+	o.AwaitPartitions(topic, "leaders", func(p localkafka.Partition) bool { return p.Leader >= 0 })
+}
