@@ -5,13 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
+	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/dustin/go-humanize"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/watch"
 	"observer-patch/internal/errkind"
 )
@@ -20,7 +22,6 @@ type watchOptions struct {
 	connection
 	watch.Options
 	throttle        int64
-	distribute      string
 	dryRun          bool
 	listen          string
 	stateDir        string
@@ -41,14 +42,19 @@ func NewWatch(env *Env) *cobra.Command {
 default, the command is read-only.
 
 With --promote, it promotes a caught-up observer when partitions fall below min.insync.replicas. It demotes that
-observer once enough other replicas are in sync again. If the list comes from the observer.ids files, also pass
---distribute; see 'observerctl help minimal-profile'.
+observer once enough other replicas are in sync again. The observer list must be stored in the cluster. If it comes
+from the observer.ids files, the command exits, and prints the command that stores it.
+
+--promote and --protect keep their state and the audit log in --state-dir. The default is $STATE_DIRECTORY, which
+systemd sets, or else observer-patch/watch-CLUSTER_ID in $XDG_STATE_HOME or ~/.local/state.
+
+--rehearse requires the full profile of the patch.
 
 Requires the ACLs of 'observerctl status'. --promote and --protect also require the ACLs of the commands with
 those names.`,
 		Example: `  observerctl watch --bootstrap-server kafka-1:9092 --listen :9476
   observerctl watch --promote --dry-run
-  observerctl watch --promote --protect --state-dir /var/lib/observer-patch`,
+  observerctl watch --promote --protect`,
 		Args: cobra.MatchAll(cobra.NoArgs, func(*cobra.Command, []string) error { return o.validate() }),
 		RunE: func(cmd *cobra.Command, _ []string) error { return runWatch(cmd.Context(), env, &o) },
 	}
@@ -62,9 +68,8 @@ those names.`,
 	addTopologyFlags(f, &o.Status.IgnoreTopics, &o.controllerRacks)
 	f.StringSliceVar(&o.Rehearse, "rehearse", nil, "report in a metric whether a failover to these `RACKS` would succeed")
 	addAcceptFlag(cmd, &o.accept)
-	f.BoolVar(&o.Promote, "promote", false, "promote and demote observers; requires --state-dir")
-	addDistributeFlag(f, &o.distribute)
-	f.BoolVar(&o.Protect, "protect", false, "add observers to new topics; requires --state-dir")
+	f.BoolVar(&o.Promote, "promote", false, "promote and demote observers")
+	f.BoolVar(&o.Protect, "protect", false, "add observers to new topics")
 	f.Int64Var(&o.throttle, "throttle", defaultThrottle, "rate limit of --protect per broker in MB/s; 0 for no limit")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only log what --promote and --protect would do")
 	f.DurationVar(&o.Cooldown, "cooldown", 5*time.Minute, "minimum time from a promotion to the demotion")
@@ -81,16 +86,34 @@ func (o *watchOptions) validate() error {
 		return fmt.Errorf("--timeout %s: a scan may wait %s for an observer; increase it", o.Timeout, kafka.CatchUpWindow)
 	case len(o.accept) > 0 && len(o.Rehearse) == 0:
 		return errors.New("--accept needs --rehearse")
-	case o.distribute != "" && !o.Promote:
-		return errors.New("--distribute needs --promote")
 	case o.Cooldown < 0:
 		return fmt.Errorf("--cooldown %s: expected a duration such as 5m, or 0 for none", o.Cooldown)
-	case o.Promote && !o.dryRun && o.stateDir == "":
-		return errors.New("--promote needs --state-dir, for the audit log and to remember its promotions")
-	case o.Protect && !o.dryRun && o.stateDir == "":
-		return errors.New("--protect needs --state-dir, for the audit log and to remember its throttles")
 	}
 	return checkThrottle(o.throttle)
+}
+
+// defaultStateDir returns the directory for a watcher without --state-dir. A user's directory depends on the cluster's
+// ID, and not on its addresses, so that two watchers get the same one exactly if they would change the same cluster.
+func defaultStateDir(ctx context.Context, client *kafka.Client) (string, error) {
+	if dirs := filepath.SplitList(os.Getenv("STATE_DIRECTORY")); len(dirs) > 0 {
+		return dirs[0], nil
+	}
+
+	base := os.Getenv("XDG_STATE_HOME")
+	if !filepath.IsAbs(base) {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return "", errkind.Invalid.Errorf("cannot choose a state directory: %w; specify --state-dir", err)
+		}
+		base = filepath.Join(home, ".local", "state")
+	}
+
+	s, err := client.Overview(ctx)
+	if err != nil {
+		return "", fmt.Errorf("%w. The default state directory depends on the cluster's ID; "+
+			"specify --state-dir to start anyway", err)
+	}
+	return filepath.Join(base, "observer-patch", "watch-"+url.PathEscape(s.ClusterID)), nil
 }
 
 func (o *watchOptions) openJournal() (*watch.Journal, error) {
@@ -112,12 +135,6 @@ func runWatch(ctx context.Context, env *Env, o *watchOptions) (err error) {
 		return err
 	}
 
-	if o.distribute != "" {
-		if o.Distribute, err = operate.Program(o.distribute, o.Timeout); err != nil {
-			return err
-		}
-	}
-
 	// By default, the client waits a long time for an unresponsive node. That wait would delay a promotion during an
 	// outage. It could also exceed a short --timeout, so that one unresponsive node would make every scan fail.
 	o.shortTimeouts = o.Promote || o.Timeout < defaultScanTimeout
@@ -125,13 +142,18 @@ func runWatch(ctx context.Context, env *Env, o *watchOptions) (err error) {
 	if err != nil {
 		return err
 	}
-	// Create a client once, so that invalid connection settings fail at startup. An unreachable cluster is not an
-	// error here, because the watcher keeps retrying.
+	// Create a client once, so that invalid connection settings fail at startup.
 	client, err := connect()
 	if err != nil {
 		return err
 	}
+	if o.stateDir == "" && (o.Promote || o.Protect) {
+		o.stateDir, err = defaultStateDir(ctx, client)
+	}
 	client.Close()
+	if err != nil {
+		return err
+	}
 
 	journal, err := o.openJournal()
 	if err != nil {
@@ -146,7 +168,7 @@ func runWatch(ctx context.Context, env *Env, o *watchOptions) (err error) {
 
 	log := watch.NewLogger(env.Out)
 	log.Info("started", "promote", o.Promote && !o.dryRun, "protect", o.Protect && !o.dryRun,
-		"metrics", "http://"+listener.Addr().String()+"/metrics")
+		"metrics", "http://"+listener.Addr().String()+"/metrics", "stateDir", o.stateDir)
 	o.Throttle = o.throttle * humanize.MByte
 	watcher := watch.New(connect, journal, log, o.Options)
 	defer watcher.Close()

@@ -112,23 +112,17 @@ func (f Files) UpdateObservers(ctx context.Context, updates kafka.ConfigUpdates)
 	}
 	if f.Distribute == nil {
 		fmt.Fprintf(f.Out, "Write the files now. This command waits for up to %s.\n", f.Timeout)
+	} else {
+		output, err := f.Distribute(ctx, *updates[kafka.FileKey])
+		if err != nil {
+			return err
+		}
+		if output != "" {
+			fmt.Fprintln(f.Out, output)
+		}
 	}
 
-	var distributed time.Time
-	var shown string
 	for deadline := time.Now().Add(f.Timeout); ; {
-		// Repeat the distribution, because watch may have written its own list at the same moment.
-		if f.Distribute != nil && time.Since(distributed) > ApplyTime {
-			output, err := f.Distribute(ctx, *updates[kafka.FileKey])
-			if err != nil {
-				return err
-			}
-			if output != shown {
-				fmt.Fprintln(f.Out, output)
-			}
-			distributed, shown = time.Now(), output
-		}
-
 		start := time.Now()
 		s, err := f.Client.Snapshot(ctx)
 		if err != nil || s.Observers.Reflects(kafka.FileUpdates(list)) {

@@ -55,7 +55,7 @@ type Precondition func(*kafka.Snapshot) error
 // ApplyIf is like [Apply], but also checks the given precondition, which may be nil. The precondition runs after all
 // other checks, immediately before the first change. Its error is returned unchanged.
 func ApplyIf(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss, precondition Precondition) error {
-	if err := Recheck(ctx, client, p, accepted, precondition); err != nil {
+	if err := recheck(ctx, client, p, accepted, precondition); err != nil {
 		return err
 	}
 	if p.Store == nil {
@@ -87,8 +87,8 @@ func ApplyIf(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss,
 	return client.ElectLeaders(ctx, kafka.Preferred, p.Preferred)
 }
 
-// Recheck makes the checks of [ApplyIf], for a caller that applies p itself.
-func Recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss, precondition Precondition) error {
+// recheck makes the checks of [ApplyIf].
+func recheck(ctx context.Context, client *kafka.Client, p Plan, accepted []Loss, precondition Precondition) error {
 	topics, harmless := p.scope()
 	if harmless && precondition == nil {
 		return nil

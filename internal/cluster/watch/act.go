@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,34 +21,21 @@ const recheckDelay = 5 * time.Second
 // errObsolete reports that the second check of an action disagrees with the first.
 var errObsolete = errors.New("the cluster has changed since the scan")
 
+// actionSubject is the subject of the log entries about promotions and demotions; see [changeLog].
+const actionSubject = "action"
+
 // act performs the next promotion or demotion. If the watcher is read-only or the action is blocked, act only writes a
-// log entry. It reports whether the [Journal] could be reconciled with the cluster, and whether a broker was promoted.
-func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled, promoted bool) {
-	const subject = "action"
-	w.collectDistribution()
-	err := operate.CheckPatchToPromote(s)
-	if err == nil {
-		err = w.reconcile(s)
-	}
-	if err != nil {
-		w.logChange(subject, slog.LevelWarn, "blocked", "reason", err.Error())
-		return false, false
-	}
-
-	w.distribution.noteNodes(s)
-	w.joins = w.joins.update(w.journal.state.assumeDistributed(s), time.Now())
+// log entry. It reports whether a broker was promoted.
+func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (promoted bool) {
+	w.joins = w.joins.update(s, time.Now())
 	a, err := decide(w.policy(s))
-	if a == nil && w.acts() {
-		err = cmp.Or(w.redistribute(ctx, s), err)
-	}
-
 	switch {
 	case err != nil:
-		w.logChange(subject, slog.LevelWarn, "blocked", "reason", err.Error())
+		w.logChange(actionSubject, slog.LevelWarn, "blocked", "reason", err.Error())
 	case a == nil:
-		delete(w.logged, subject)
-	case !w.acts():
-		w.logChange(subject, slog.LevelWarn, "would-"+string(a.Verb), a.attrs()...)
+		delete(w.logged, actionSubject)
+	case !w.options.Promote || !w.journal.writable():
+		w.logChange(actionSubject, slog.LevelWarn, "would-"+string(a.Verb), a.attrs()...)
 	default:
 		err := w.execute(ctx, s, *a)
 		if errors.Is(err, errObsolete) || ctx.Err() != nil {
@@ -57,28 +43,29 @@ func (w *Watcher) act(ctx context.Context, s *kafka.Snapshot) (reconciled, promo
 		}
 		w.Metrics.recordAction(a.Verb, err)
 		if err != nil {
-			w.logChange(subject, slog.LevelError, "blocked", "reason", fmt.Sprintf("%s: %s", a.Verb, err))
+			w.logChange(actionSubject, slog.LevelError, "blocked", "reason", fmt.Sprintf("%s: %s", a.Verb, err))
 		}
 		promoted = err == nil && a.Verb == promote
 	}
-	return true, promoted
+	return promoted
 }
-
-func (w *Watcher) acts() bool { return w.options.Promote && w.journal.writable() }
 
 func (w *Watcher) policy(s *kafka.Snapshot) policy {
 	return policy{
-		s:             w.journal.state.assumeDistributed(s),
+		s:             s,
 		state:         w.journal.state,
 		cooldownStart: time.Now().Add(-w.options.Cooldown),
 		joins:         w.joins,
 	}
 }
 
-// reconcile updates the journal with the outcome of an interrupted action, and with any changes that operators have
-// made to the observer lists.
-func (w *Watcher) reconcile(s *kafka.Snapshot) error {
-	next, events, err := w.journal.state.reconcile(s, &w.distribution, time.Now())
+// record updates the journal with the outcome of earlier actions, and with any changes that operators have made to the
+// observer lists. It fails if the observers are unknown.
+func (w *Watcher) record(s *kafka.Snapshot) error {
+	if err := operate.CheckPatchToPromote(s); err != nil {
+		return err
+	}
+	next, events, err := w.journal.state.reconcile(s, time.Now())
 	if err != nil || reflect.DeepEqual(next, w.journal.state) {
 		return err
 	}
@@ -109,45 +96,19 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 		}
 	}
 
-	limited, cancel := context.WithTimeout(ctx, w.options.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, w.options.Timeout)
 	defer cancel()
-	if !a.Updates.IsOnlyFile() {
-		plan := &operate.Plan{Needs: kafka.OnCluster(kafka.OpAlterConfigs)}
-		plan.Add(string(a.Verb), func(ctx context.Context) error { return w.submit(ctx, s, a) })
-		return runUnattended(limited, w.client, s, plan)
-	}
-
-	if w.options.Distribute == nil {
-		return errNoDistributor
-	}
-	if err := safety.Recheck(limited, w.client, safety.Plan{Config: a.Updates}, nil, w.stillDecides(a)); err != nil {
-		return err
-	}
-	if err := w.commit(w.journal.state.store(a, time.Now()), event{name: string(a.Verb), action: a}); err != nil {
-		return err
-	}
-	w.startDistribution(ctx)
-	return nil
+	plan := &operate.Plan{Needs: kafka.OnCluster(kafka.OpAlterConfigs)}
+	plan.Add(string(a.Verb), func(ctx context.Context) error { return w.submit(ctx, s, a) })
+	return runUnattended(ctx, w.client, s, plan)
 }
 
-// stillDecides returns the check that a second snapshot leads to the same action.
-func (w *Watcher) stillDecides(a action) safety.Precondition {
-	return func(second *kafka.Snapshot) error {
-		_, adopted := w.journal.state.File.reconcile(second, time.Now())
-		again, _ := decide(w.policy(second))
-		if adopted || again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
-			return errObsolete
-		}
-		return nil
-	}
-}
-
-// submit checks against a second snapshot that a change of the cluster's settings is still needed and loses no records.
-// It then writes the action to the journal, and sends it to the cluster.
+// submit checks against a second snapshot that the action is still needed and loses no records. It then writes the
+// action to the journal, and sends it to the cluster.
 func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error {
 	err := safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates}, nil, func(second *kafka.Snapshot) error {
-		if err := w.stillDecides(a)(second); err != nil {
-			return err
+		if again, _ := decide(w.policy(second)); again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
+			return errObsolete
 		}
 		if err := w.checkSettings(ctx, s); err != nil {
 			return err
@@ -169,7 +130,7 @@ func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error
 	if err != nil {
 		return err
 	}
-	return w.reconcile(after)
+	return w.record(after)
 }
 
 // checkSettings returns errObsolete if the observer settings have changed since s. Kafka has no compare-and-set, and

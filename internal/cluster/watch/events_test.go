@@ -37,7 +37,7 @@ func TestEventNames(t *testing.T) {
 			f.watch(&watch.Journal{}, f.options)
 			ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 			defer cancel()
-			f.watcher.Run(ctx)
+			f.run(ctx)
 		},
 	}
 	for event, cause := range causes {

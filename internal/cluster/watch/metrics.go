@@ -84,13 +84,13 @@ func newMetrics(o Options) *Metrics {
 	m := &Metrics{
 		options: o,
 		scans:   counter("scans_total", "Scans of the cluster.", "result"),
-		actions: counter("actions_total", "Attempts to promote, demote, protect or distribute.", "action", "result"),
+		actions: counter("actions_total", "Attempts to promote, demote or protect.", "action", "result"),
 	}
 
 	// Create the counters at zero, because Prometheus's increase() misses the first increment of a new series.
 	for _, result := range []string{"success", "failure"} {
 		m.scans.WithLabelValues(result)
-		for _, v := range []verb{promote, demote, protect, distribute} {
+		for _, v := range []verb{promote, demote, protect} {
 			m.actions.WithLabelValues(string(v), result)
 		}
 	}

@@ -45,7 +45,7 @@ func withProtection(t *testing.T, test func(f *fixture)) {
 func (f *fixture) scans(n int) {
 	for range n {
 		<-time.After(f.options.Interval)
-		f.watcher.Scan(f.Context())
+		f.scanOnce(f.Context())
 		f.watcher.Wait()
 	}
 }
@@ -217,7 +217,7 @@ var protectRules = map[string]func(f *fixture){
 		defer running.Wait()
 		ctx, cancel := context.WithCancel(f.Context())
 		defer cancel()
-		running.Go(func() { f.watcher.Run(ctx) })
+		running.Go(func() { f.run(ctx) })
 		<-time.After(2*f.options.Interval + time.Second)
 		f.Kill(1, 2)
 		<-time.After(2 * f.options.Interval)

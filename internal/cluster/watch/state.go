@@ -22,11 +22,9 @@ const (
 	promote verb = "promote"
 	demote  verb = "demote"
 	protect verb = "protect"
-	// distribute is a run of [Options.Distribute].
-	distribute verb = "distribute"
 )
 
-// action is one atomic change, either to the cluster's observer settings or to the observer.ids files.
+// action is one atomic change to the cluster's observer settings.
 type action struct {
 	Verb   verb   `json:"verb"`
 	Broker int32  `json:"broker"`
@@ -55,21 +53,10 @@ type event struct {
 	// topics and moves are set instead of action in events about protecting new topics.
 	topics []string
 	moves  []operate.Move
-	// output is what a run of [Options.Distribute] has printed.
-	output string
 }
 
 func (e event) attrs() []any {
 	switch {
-	case e.Verb == distribute:
-		attrs := []any{"config", e.Updates}
-		if e.Reason != "" {
-			attrs = append(attrs, "reason", e.Reason)
-		}
-		if e.output != "" {
-			attrs = append(attrs, "output", e.output)
-		}
-		return attrs
 	case e.Verb != "":
 		return e.action.attrs()
 	case e.Reason != "":
@@ -81,10 +68,8 @@ func (e event) attrs() []any {
 }
 
 const (
-	eventFailed       = "failed"
-	eventReleased     = "released"
-	eventRedistribute = "redistribute"
-	eventDistributed  = "distributed"
+	eventFailed   = "failed"
+	eventReleased = "released"
 )
 
 // state is what a watcher remembers across restarts. Its methods return modified copies.
@@ -94,9 +79,7 @@ type state struct {
 	Racks map[int32]string `json:"racks"`
 	// Promotions are those that the watcher made and may revert, oldest first.
 	Promotions []action `json:"promotions"`
-	// File is the list for the observer.ids files, or nil; see files.go.
-	File *wantedFile `json:"file,omitempty"`
-	// Pending is the change of the cluster's settings that was submitted at PendingSince, until its outcome is known.
+	// Pending is the action that was submitted at PendingSince, until its outcome is known.
 	Pending      *action   `json:"pending,omitempty"`
 	PendingSince time.Time `json:"pendingSince,omitzero"`
 	// Unconfirmed lists the last action on each broker, from when it is stored until the ISRs have changed.
@@ -123,13 +106,10 @@ func (st state) begin(a action, now time.Time) state {
 	return st
 }
 
-// store records an action that is now in the cluster's configuration, or that has become the wanted list for the files.
-func (st state) store(a action, now time.Time) state {
-	if list, found := a.Updates.File(); found {
-		st.File = st.File.replace(list.IDs, now)
-	} else {
-		st.Pending, st.PendingSince = nil, time.Time{}
-	}
+// complete records that the pending action is now in the cluster's configuration.
+func (st state) complete(now time.Time) state {
+	a := *st.Pending
+	st.Pending, st.PendingSince = nil, time.Time{}
 
 	st.Promotions = slices.Clone(st.Promotions)
 	if a.Verb == promote {
@@ -152,7 +132,7 @@ func withoutBroker(actions []action, broker int32) []action {
 
 // reconcile resolves the pending action, follows the changes that operators have made, and confirms the actions that
 // have taken effect. It fails if the state belongs to another cluster.
-func (st state) reconcile(s *kafka.Snapshot, d *distribution, now time.Time) (_ state, events []event, err error) {
+func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []event, err error) {
 	if st.Cluster != "" && st.Cluster != s.ClusterID {
 		return st, nil, fmt.Errorf("the state directory belongs to cluster %s, but this is %s; use one per cluster",
 			st.Cluster, s.ClusterID)
@@ -167,27 +147,16 @@ func (st state) reconcile(s *kafka.Snapshot, d *distribution, now time.Time) (_ 
 		return st, nil, nil
 	}
 
-	var adopted bool
-	st.File, adopted = st.File.reconcile(s, now)
-	if adopted {
-		st.Unconfirmed = nil
-		d.due = "an operator has changed the list" // nothing shows whether the change has reached the controllers
-	}
-
 	offline := s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
 	if !lo.Every(st.Offline, offline) {
 		st.Overridden = nil
 	}
 	st.Offline = offline
 
-	distributed := st.File == nil ||
-		s.Observers.Reflects(st.File.updates()) && d.succeeded(st.File) && now.After(st.File.ReplacedUntil)
-	s = st.assumeDistributed(s)
-
 	switch {
 	case st.Pending == nil:
 	case s.Observers.Reflects(st.Pending.Updates):
-		st = st.store(*st.Pending, now)
+		st = st.complete(now)
 	case s.NoController || now.Sub(st.PendingSince) < pendingTimeout: // a new controller may still commit the request
 		return st, nil, nil
 	default:
@@ -201,7 +170,7 @@ func (st state) reconcile(s *kafka.Snapshot, d *distribution, now time.Time) (_ 
 	}
 
 	st, released := st.release(s)
-	st, confirmed := st.confirm(s, distributed)
+	st, confirmed := st.confirm(s)
 	return st, slices.Concat(events, released, confirmed), nil
 }
 
@@ -210,8 +179,7 @@ func (st state) reconcile(s *kafka.Snapshot, d *distribution, now time.Time) (_ 
 func (st state) release(s *kafka.Snapshot) (_ state, events []event) {
 	config := s.Observers
 	for i, a := range slices.Backward(st.Promotions) {
-		filesAreReplaced := a.Updates.IsOnlyFile() && !config.UsesFile()
-		if config.Reflects(a.Updates) && !filesAreReplaced {
+		if config.Reflects(a.Updates) {
 			config = config.With(a.Previous)
 			continue
 		}
@@ -225,14 +193,13 @@ func (st state) release(s *kafka.Snapshot) (_ state, events []event) {
 	return st, events
 }
 
-// confirm returns the events "promoted" and "demoted" for the actions that have changed the ISRs. A demotion also needs
-// its list on every node, because the ISRs do not show that a controller would still elect the observer.
-func (st state) confirm(s *kafka.Snapshot, distributed bool) (_ state, events []event) {
+// confirm returns the events "promoted" and "demoted" for the actions that have changed the ISRs.
+func (st state) confirm(s *kafka.Snapshot) (_ state, events []event) {
 	confirmed, rest := lo.FilterReject(st.Unconfirmed, func(a action, _ int) bool {
 		if a.Verb == promote {
 			return hasJoined(s, a)
 		}
-		return distributed && hasLeft(s, a.Broker)
+		return hasLeft(s, a.Broker)
 	})
 	for _, a := range confirmed {
 		st.Unconfirmed = rest
@@ -254,6 +221,12 @@ func hasJoined(s *kafka.Snapshot, promotion action) (joined bool) {
 		}
 	}
 	return joined
+}
+
+// isKeptOut reports whether the broker has a replica that should join the ISR now.
+func isKeptOut(p health.Partition, broker int32) bool {
+	isAdmitted := !p.IsObserver(broker) || p.AutoPromotes() && p.State() == health.BelowMinISR
+	return slices.Contains(p.Replicas, broker) && isAdmitted && p.Replica(broker).Condition == health.CaughtUp
 }
 
 // hasLeft reports whether an observer has left all ISRs that do not need it.

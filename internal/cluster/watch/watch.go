@@ -1,6 +1,13 @@
 // Package watch scans a cluster periodically, logs each change of state, and exports Prometheus metrics. Optionally, it
 // promotes observers into the ISR during an outage and demotes them afterwards, and it protects new topics by adding
 // observers to them. See docs/operate/monitoring.md for the rules.
+//
+// Each round has four steps:
+//
+//  1. Scan: watch.go reads the cluster.
+//  2. Decide: decide.go chooses at most one promotion or demotion.
+//  3. Act: act.go checks that action again, writes it to the [Journal], and submits it.
+//  4. Record: state.go finds its outcome in the next snapshots, even after a restart.
 package watch
 
 import (
@@ -16,6 +23,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery/failover"
@@ -30,8 +38,6 @@ type Options struct {
 	Promote, Protect bool
 	// Throttle limits the replication to added replicas, in bytes per second per receiving broker; 0 is unlimited.
 	Throttle int64
-	// Distribute writes the observer.ids files. Without it, Promote cannot change a list that comes from those files.
-	Distribute operate.Distributor
 	// Cooldown is the minimum time from the promotion of a broker to its demotion.
 	Cooldown time.Duration
 	// PartitionMetrics adds series for each partition.
@@ -45,13 +51,12 @@ type Options struct {
 
 // Watcher watches one cluster. Only its Metrics are safe for concurrent use.
 type Watcher struct {
-	Metrics      *Metrics
-	options      Options
-	connect      func() (*kafka.Client, error)
-	client       *kafka.Client // nil after a failed scan
-	journal      *Journal
-	joins        joins
-	distribution distribution
+	Metrics *Metrics
+	options Options
+	connect func() (*kafka.Client, error)
+	client  *kafka.Client // nil after a failed scan
+	journal *Journal
+	joins   joins
 	changeLog
 
 	// While Watcher.protecting is true, only the background goroutine may access the protector.
@@ -77,7 +82,7 @@ func New(connect func() (*kafka.Client, error), journal *Journal, log *slog.Logg
 	}
 }
 
-// Serve is like [Watcher.Run], and meanwhile serves /metrics. It fails if the listener does.
+// Serve is like [Watcher.Run], and meanwhile serves /metrics. It also fails if the listener does.
 func (w *Watcher) Serve(ctx context.Context, listener net.Listener) error {
 	routes := http.NewServeMux()
 	routes.Handle("GET /metrics", w.Metrics)
@@ -85,11 +90,11 @@ func (w *Watcher) Serve(ctx context.Context, listener net.Listener) error {
 
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return server.Serve(listener) })
-	w.Run(ctx)
+	runErr := w.Run(ctx)
 	if err := errors.Join(server.Close(), group.Wait()); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
-	return nil
+	return runErr
 }
 
 // Wait waits for the work that a scan has started in the background.
@@ -109,57 +114,83 @@ func (w *Watcher) disconnect() {
 	}
 }
 
-// Run scans until ctx ends.
-func (w *Watcher) Run(ctx context.Context) {
+// Run scans until ctx ends, or until [Watcher.Scan] fails.
+func (w *Watcher) Run(ctx context.Context) error {
 	defer w.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	if len(w.options.Rehearse) > 0 {
 		w.background.Go(func() { w.rehearseRegularly(ctx) })
 	}
 
 	for ctx.Err() == nil {
-		if promoted := w.Scan(ctx); !promoted { // otherwise, the outage may need another observer
-			_ = wait(ctx, w.options.Interval) // fails only if ctx has ended
+		pause, err := w.Scan(ctx)
+		if err != nil {
+			return err
 		}
+		_ = wait(ctx, pause) // fails only if ctx has ended
 	}
+	return nil
 }
 
 // Scan reads the cluster, updates the metrics, and promotes or demotes at most one broker. It then starts protecting
-// new topics in the background, where the observer.ids files are written too. Canceling ctx stops that work. Failures
-// are logged. Scan reports whether it has promoted a broker.
-func (w *Watcher) Scan(ctx context.Context) (promoted bool) {
+// new topics in the background. Canceling ctx stops that work. Scan returns the pause until the next scan.
+//
+// It fails only if [Options.Promote] is set and the cluster uses the observer.ids files. Other failures are logged.
+func (w *Watcher) Scan(ctx context.Context) (pause time.Duration, err error) {
 	start := time.Now()
 	// Check that the protector is idle before taking the snapshot, so that the snapshot includes all of its changes.
 	idle := !w.protecting.Load()
 	s, err := w.inspect(ctx)
-	switch {
-	case ctx.Err() != nil:
-		return false
-	case err != nil:
+	if ctx.Err() != nil {
+		return 0, nil
+	}
+	defer w.probeJournal()
+	if err != nil {
 		w.disconnect()
 		w.Metrics.recordFailure(start)
 		w.logChange("state", slog.LevelError, "unreachable", "error", err.Error())
-	default:
-		report := status.NewReport(s, w.options.Status)
-		w.Metrics.recordScan(start, s, report)
-		w.logState(report)
-		var reconciled bool
-		reconciled, promoted = w.act(ctx, s)
-		if reconciled && idle {
-			w.startProtector(ctx, s)
-		}
-		if s.NoController {
-			// Without a controller, a broker keeps waiting for an answer to this scan's request for the quorum's state, which
-			// blocks later requests on that connection. Reconnect, so that the broker does not appear unresponsive in the next
-			// scan.
-			w.disconnect()
-		}
+		return w.options.Interval, nil
 	}
 
+	report := status.NewReport(s, w.options.Status)
+	w.Metrics.recordScan(start, s, report)
+	w.logState(report)
+	if w.options.Promote && s.Observers.UsesFile() {
+		return 0, refuseFiles(s)
+	}
+	if err := w.record(s); err != nil {
+		w.logChange(actionSubject, slog.LevelWarn, "blocked", "reason", err.Error())
+		return w.options.Interval, nil
+	}
+
+	promoted := w.act(ctx, s)
+	if idle {
+		w.startProtector(ctx, s)
+	}
+	if promoted { // the outage may need another observer
+		return 0, nil
+	}
+	return w.options.Interval, nil
+}
+
+// refuseFiles returns an error with the command that moves the observer list from the files into the cluster.
+func refuseFiles(s *kafka.Snapshot) error {
+	const problem = "--promote needs the observer list in the cluster, but the brokers read it from observer.ids"
+	listed := s.BrokersWhere(s.Observers.ListOf(kafka.ClusterDefault).Value.Contains)
+	if len(listed) == 0 {
+		return advice.Refusef("%s, which lists none of them. Store a list with 'observerctl protect --all --observer ID'",
+			problem)
+	}
+	store := operate.Request{Brokers: listed, IgnoreFile: true}
+	return advice.Refusef("%s. Store it with %s, and start watch again", problem, store.Step(advice.Demote))
+}
+
+func (w *Watcher) probeJournal() {
 	if w.journal.writable() {
 		err := w.journal.probe()
 		w.Metrics.recordJournal(err == nil, len(w.journal.state.Promotions))
 	}
-	return promoted
 }
 
 func (w *Watcher) inspect(ctx context.Context) (s *kafka.Snapshot, err error) {

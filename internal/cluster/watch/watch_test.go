@@ -89,12 +89,19 @@ func (f *fixture) watch(journal *watch.Journal, o watch.Options) {
 	f.watcher = watch.New(connect, journal, watch.NewLogger(&f.log), o)
 }
 
+func (f *fixture) run(ctx context.Context) { assert.NoError(f, f.watcher.Run(ctx)) }
+
+func (f *fixture) scanOnce(ctx context.Context) {
+	_, err := f.watcher.Scan(ctx)
+	require.NoError(f, err)
+}
+
 // scan advances the fake clock by after, and scans once. It then requires that observer.broker.ids equals observers:
 // "4,5" means that no observer is promoted, and "5" means that broker 4 is promoted.
 func (f *fixture) scan(after time.Duration, observers string) {
 	f.Helper()
 	<-time.After(after)
-	f.watcher.Scan(f.Context())
+	f.scanOnce(f.Context())
 	f.watcher.Wait()
 	require.Equal(f, observers, f.Defaults()[idsKey])
 }
@@ -131,6 +138,34 @@ func (f *fixture) events(lines []byte) string {
 }
 
 var rules = map[string]func(f *fixture){
+	"a partition without a leader prevents no demotion": func(f *fixture) {
+		f.CreateTopic("scratch", 1, []int32{2, 4})
+		f.SetTopicConfig("scratch", "min.insync.replicas", "1")
+		f.Write("scratch", 1)
+		before := f.Defaults()
+		f.Kill(1, 2)
+		f.scan(0, "4,5")
+		require.NotEmpty(f, f.Write("orders", 1))
+		f.Start(1)
+		f.scan(time.Hour, "4,5")
+		require.Equal(f, before, f.Defaults())
+	},
+	"an override ends when another broker fails": func(f *fixture) {
+		f.CreateTopic("narrow", 1, []int32{2, 3, 4})
+		f.failOver()
+		f.Start(1)
+		f.SetDefault(idsKey, "4,5")
+		f.Kill(4)
+		f.Start(4)
+		f.scan(time.Hour, "4,5")
+		f.Kill(1)
+		f.scan(0, "5")
+	},
+	"topics with unclean elections are logged": func(f *fixture) {
+		f.SetTopicConfig("orders", "unclean.leader.election.enable", "true")
+		f.failOver()
+		require.Contains(f, f.log.String(), `"uncleanTopics":["orders"]`)
+	},
 	"read-only by default": func(f *fixture) {
 		f.watch(&watch.Journal{}, options)
 		for _, lost := range [][]int32{nil, nil, {1, 2}, nil} {
@@ -328,6 +363,64 @@ func TestRules(t *testing.T) {
 	}
 }
 
+// withProfiles runs test with each profile, and with a watcher that has protected orders.
+func withProfiles(t *testing.T, racks []string, test func(f *fixture)) {
+	for profile, minimal := range map[string][]int32{"minimal": {1, 2, 3, 4, 5}, "full": nil} {
+		t.Run(profile, func(t *testing.T) {
+			withSpec(t, fakekafka.Spec{Racks: racks, Minimal: minimal}, func(f *fixture) {
+				f.options.Protect = true
+				f.restart()
+				f.scan(0, "4,5")
+				test(f)
+			})
+		})
+	}
+}
+
+// The bits of scans select the steps of the rehearsal that the watcher sees.
+func TestARehearsalKeepsTheObserverAndTheWatcher(t *testing.T) {
+	for scans := range 4 {
+		withProfiles(t, nil, func(f *fixture) {
+			for step, list := range []string{"5", "4,5"} {
+				f.SetDefault(idsKey, list)
+				if scans&(1<<step) != 0 {
+					f.scan(time.Hour, list)
+				}
+			}
+			f.failOver()
+		})
+	}
+}
+
+func TestTopicsThatAreCreatedDuringAPromotionDoNotProlongIt(t *testing.T) {
+	withProfiles(t, nil, func(f *fixture) {
+		f.failOver()
+		var topics []string
+		for i, replicas := range [][]int32{{4}, {4, 3}, {3, 4}, {4, 1}, {4, 5}, {4, 3, 1}, {3, 4, 2}, {4, 3, 5}} {
+			for _, minISR := range []string{"1", "2"} {
+				topic := fmt.Sprint("new-", i, "-", minISR)
+				topics = append(topics, topic)
+				f.CreateAssigned(topic, replicas)
+				f.SetTopicConfig(topic, "min.insync.replicas", minISR)
+				f.Write(topic, 1)
+			}
+		}
+
+		f.Start(1, 2)
+		f.scan(time.Hour, "4,5")
+		for range 3 {
+			f.scan(time.Minute, "4,5")
+		}
+		require.Contains(f, f.audited(), "demoted")
+		for _, topic := range topics {
+			assert.NotEmpty(f, f.Write(topic, 1), topic)
+			if p := f.Partition(topic, 0); len(p.Replicas) > 1 { // a second replica could pause writes, so it needs a person
+				assert.Subset(f, []int32{1, 2, 3}, p.ISR, topic)
+			}
+		}
+	})
+}
+
 // crash scans until the nth request, which it aborts, and then restarts the watcher. If that request is a change, the
 // cluster applies it, but the watcher never learns the result.
 func (f *fixture) crash(n int) (reached bool) {
@@ -342,7 +435,7 @@ func (f *fixture) crash(n int) (reached bool) {
 		}
 		return ctx.Err()
 	})
-	f.watcher.Scan(ctx)
+	f.scanOnce(ctx)
 	f.watcher.Wait()
 	synctest.Wait()
 	f.Intercept(nil)
@@ -404,7 +497,7 @@ func playHistory(f *fixture, r *rand.Rand) {
 	settle := func() {
 		for range 6 {
 			<-time.After(options.Cooldown + time.Second)
-			f.watcher.Scan(f.Context())
+			f.scanOnce(f.Context())
 		}
 		for _, topic := range topics {
 			require.Len(f, f.Write(topic, 1), 2, topic)
@@ -472,7 +565,7 @@ func TestWhileTheObserversAreUnknown(t *testing.T) {
 
 				ctx, cancel := context.WithTimeout(f.Context(), time.Minute)
 				defer cancel()
-				f.watcher.Run(ctx)
+				f.run(ctx)
 				assert.Contains(f, f.events(f.log.Bytes()), "blocked")
 				assert.Contains(f, f.metrics(), `observer_patch_protection_partitions{state="unknown"} 3`)
 				assert.Contains(f, f.metrics(), "observer_patch_failover_ready 0")
@@ -541,7 +634,7 @@ func TestTheVerdictOfTheRehearsalIsExported(t *testing.T) {
 		f.options.Rehearse = []string{"d"}
 		f.options.Accept = []failover.Check{failover.CheckQuorum, failover.CheckFencing}
 		f.watch(&watch.Journal{}, f.options)
-		go f.watcher.Run(f.Context())
+		go f.run(f.Context())
 
 		<-time.After(time.Second)
 		require.Contains(f, f.metrics(), "observer_patch_failover_ready 1")

@@ -5,13 +5,10 @@ package drill_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -66,9 +63,6 @@ func comparePromoters(t *testing.T, seed uint64) int {
 	<-time.After(5 * time.Minute)
 	require.ElementsMatch(t, c.partitions, c.write())
 	require.Equal(t, settings, c.Defaults())
-	for _, node := range c.nodes {
-		require.ElementsMatch(t, c.spec.ObserverFile, c.ObserverFile(node), "the file of node %d", node)
-	}
 	for _, p := range c.partitions {
 		if !slices.Contains(c.unclean, p.Topic) {
 			require.Subset(t, c.Records(p.Topic, p.Index, c.Partition(p.Topic, p.Index).Leader), c.acknowledged[p], p)
@@ -84,15 +78,14 @@ type untidyCluster struct {
 	random *rand.Rand
 	spec   fakekafka.Spec
 
-	nodes, full, observers []int32
-	partitions             []drill.Partition
+	full, observers []int32
+	partitions      []drill.Partition
 	// unclean lists the topics whose owners have allowed unclean elections, and so the loss of records.
 	unclean      []string
 	acknowledged map[drill.Partition][]segment.Record
 
-	// down lists the lost nodes, and unwritable the nodes that the distribution of observer.ids misses.
-	down       []int32
-	unwritable atomic.Pointer[[]int32]
+	// down lists the lost nodes.
+	down []int32
 }
 
 func newUntidyCluster(t *testing.T, seed uint64) *untidyCluster {
@@ -101,24 +94,18 @@ func newUntidyCluster(t *testing.T, seed uint64) *untidyCluster {
 
 	brokers := lo.RangeFrom[int32](1, 4+r.IntN(3))
 	c.full, c.observers = brokers[:max(3, len(brokers)-2)], brokers[max(3, len(brokers)-2):]
-	c.nodes = append([]int32{101, 102, 103}, brokers...)
 	c.spec = fakekafka.Spec{
 		Racks:   lo.Map(brokers, func(id int32, _ int) string { return fmt.Sprint("zone-", id) }),
 		Version: []string{"3.7", "3.9", "4.1"}[r.IntN(3)],
 		LogDirs: 2,
 	}
 	c.spec.ELR = c.spec.Version == "4.1"
-	switch r.IntN(4) {
-	case 0, 1:
-		c.spec.Minimal, c.spec.ObserverFile = brokers, c.observers
-	case 2:
-		c.spec.ObserverFile = c.observers
+	if r.IntN(2) == 0 {
+		c.spec.Minimal = brokers
 	}
 
 	c.Cluster = fakekafka.New(c.spec)
-	if c.spec.ObserverFile == nil {
-		c.SetDefault("observer.broker.ids", joinIDs(c.observers))
-	}
+	c.SetDefault("observer.broker.ids", joinIDs(c.observers))
 	for i := range 2 + r.IntN(6) {
 		c.createTopic(fmt.Sprint("topic-", i), brokers)
 	}
@@ -176,18 +163,12 @@ func (c *untidyCluster) fail() {
 	if sometimes() && len(c.observers) > 1 {
 		c.down = append(c.down, c.observers[0])
 	}
-	unwritable := slices.Clone(c.down)
-	if sometimes() {
-		unwritable = append(unwritable, 103)
-	}
-	c.unwritable.Store(&unwritable)
 	c.Kill(c.down...)
 }
 
-// repair starts the lost nodes with their old files, and then restarts the observers to end their faults.
+// repair starts the lost nodes, and then restarts the observers to end their faults.
 func (c *untidyCluster) repair() {
 	c.Start(c.down...)
-	c.unwritable.Store(nil)
 	for _, id := range c.observers {
 		<-time.After(time.Minute)
 		c.Stop(id)
@@ -207,19 +188,7 @@ func (c *untidyCluster) write() []drill.Partition {
 	})
 }
 
-func (c *untidyCluster) distribute(_ context.Context, content string) (string, error) {
-	ids := lo.Map(lo.Without(strings.Split(content, ","), ""), func(word string, _ int) int32 {
-		return int32(lo.Must(strconv.Atoi(word)))
-	})
-	missed := lo.FromPtr(c.unwritable.Load())
-	c.WriteObserverFile(ids, lo.Without(c.nodes, missed...)...)
-	if len(missed) > 0 {
-		return "", errors.New("some hosts cannot be written")
-	}
-	return "", nil
-}
-
-// promote runs that command, writes the files if it asks for that, and returns the partitions that then accept writes.
+// promote runs that command, and returns the partitions that then accept writes.
 // It omits those that had no leader. Only an unclean election can have restored them, which watch leaves to a person.
 func (c *untidyCluster) promote(brokers []int32) []drill.Partition {
 	leaderless := lo.Filter(c.partitions, func(p drill.Partition, _ int) bool {
@@ -231,10 +200,6 @@ func (c *untidyCluster) promote(brokers []int32) []drill.Partition {
 		return nil
 	}
 
-	if c.spec.ObserverFile != nil {
-		content := joinIDs(lo.Without(c.observers, brokers...))
-		time.AfterFunc(time.Second, func() { _, _ = c.distribute(c.t.Context(), content) }) // it misses the lost nodes
-	}
 	run(c.t.Context(), append(command, "--timeout", "5s"))
 	<-time.After(time.Minute)
 	return lo.Without(c.write(), leaderless...)
@@ -246,14 +211,14 @@ func (c *untidyCluster) startWatch() (stop func()) {
 	var log bytes.Buffer
 	connect := func() (*kafka.Client, error) { return kafka.NewClient(c), nil }
 	watcher := watch.New(connect, journal, watch.NewLogger(&log), watch.Options{
-		Promote: true, Distribute: c.distribute, Interval: 15 * time.Second, Timeout: 30 * time.Second, Cooldown: time.Minute,
+		Promote: true, Interval: 15 * time.Second, Timeout: 30 * time.Second, Cooldown: time.Minute,
 	})
 
 	ctx, cancel := context.WithCancel(c.t.Context())
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
-		watcher.Run(ctx)
+		assert.NoError(c.t, watcher.Run(ctx))
 	}()
 	return func() {
 		cancel()

@@ -34,9 +34,6 @@ func decide(p policy) (*action, error) {
 		return nil, err
 	case p.Pending != nil:
 		return nil, errors.New("the outcome of the last action is not known yet")
-	case a.Verb == promote && a.Updates.IsOnlyFile():
-		// The files need no controller. Brokers can take half a minute to notice that a silent one has been replaced.
-		return a, nil
 	case p.s.NoController:
 		return nil, errors.New("no controller responds")
 	}
@@ -149,7 +146,7 @@ func whyNotRestorable(p health.Partition) error {
 }
 
 // planPromotion lets the broker join the ISRs of the topics. It normally removes the broker from their observer lists.
-// If that would harm any other partition, it turns on the full profile's automatic promotion instead, as status would
+// If that would harm any other partition, it turns on the brokers' automatic promotion instead, as status would
 // advise. The broker then joins only the ISRs that need it, and remains an observer.
 func (pol policy) planPromotion(broker int32, topics []string) (*action, error) {
 	if slices.Contains(pol.Overridden, broker) {
@@ -160,15 +157,15 @@ func (pol policy) planPromotion(broker int32, topics []string) (*action, error) 
 	if err != nil {
 		return promoteAutomatically(pol.s, broker, topics), nil
 	}
-	return a, err
+	return a, nil
 }
 
 var errOverridden = errors.New("an operator has overridden its promotion during this incident")
 
 // unlist returns the action that removes the broker from the default list, if any of the topics follows it. Otherwise,
-// it removes the broker from the topics' own lists. An action is atomic, and these may not be in the same place.
+// it removes the broker from the topics' own lists.
 func unlist(s *kafka.Snapshot, broker int32, topics []string) (*action, error) {
-	request := operate.Request{Brokers: []int32{broker}, Topics: topics}
+	request := operate.Request{Brokers: []int32{broker}, Topics: topics, IgnoreFile: true}
 	if slices.ContainsFunc(topics, func(topic string) bool { return !s.Observers.Own(topic).List.Stored }) {
 		request.Topics, request.DefaultOnly = nil, true
 	}
@@ -180,10 +177,6 @@ func unlist(s *kafka.Snapshot, broker int32, topics []string) (*action, error) {
 	a := newPromotion(broker)
 	a.UncleanTopics = c.UncleanTopics
 	for _, e := range c.Edits {
-		if e.Topic == kafka.ClusterDefault && s.Observers.UsesFile() {
-			a.Previous, a.Updates = kafka.FileUpdates(e.Before), kafka.FileUpdates(e.After)
-			continue
-		}
 		maps.Copy(a.Previous, s.Observers.StoredList(e.Topic))
 		maps.Copy(a.Updates, c.After.StoredList(e.Topic))
 	}
@@ -259,25 +252,44 @@ func (pol policy) checkDemotion(promotion action) error {
 	return cmp.Or(configUnsettled(pol.s), operate.CheckPatch(pol.s), safety.Refuse(losses))
 }
 
-// canRevert reports whether the promotion can be reverted. Every affected partition must be known to keep
-// min.insync.replicas responsive full replicas afterwards. A partition without a leader gains nothing from a promotion,
-// unless it waits for the promoted broker.
+// canRevert reports whether no partition depends on the promotion any more. It compares each partition with how it
+// would be under the previous settings.
 func canRevert(s *kafka.Snapshot, promotion action) bool {
-	reverted := s.Observers.With(promotion.Previous)
-	for p := range health.Partitions(s) {
-		after := p.Under(reverted)
-		demoted := func(broker int32) bool { return after.IsObserver(broker) && !p.IsObserver(broker) }
-		becomesManual := p.HasObserver() && p.AutoPromotes() && !after.AutoPromotes()
-		isAffected := becomesManual || slices.ContainsFunc(p.Replicas, demoted)
-		if !isAffected || !p.HasLeader() && !slices.Contains(slices.Concat(p.ISR, p.ELR), promotion.Broker) {
+	previous := s.Observers.With(promotion.Previous)
+	for now := range health.Partitions(s) {
+		reverted := now.Under(previous)
+		if !losesPromotion(now, reverted) {
 			continue
 		}
 
-		inSync := func(broker int32) bool { return p.Replica(broker).Condition == health.InSync }
-		sound := p.HasLeader() && p.Topic.MinISR.Known && lo.EveryBy(p.ISR, inSync)
-		if !sound || after.AwaitsPromotion() {
+		if !now.HasLeader() {
+			// The promotion matters only if the promoted broker can win a clean election.
+			if now.InISR(promotion.Broker) || slices.Contains(now.ELR, promotion.Broker) {
+				return false
+			}
+			continue
+		}
+
+		// The ISR can still include a broker that has failed, so every member must be seen to keep up.
+		for _, broker := range now.ISR {
+			if now.Replica(broker).Condition != health.InSync {
+				return false
+			}
+		}
+		if !now.Topic.MinISR.Known || reverted.AwaitsPromotion() {
 			return false
 		}
 	}
 	return true
+}
+
+// losesPromotion reports whether a change turns one of the partition's full replicas into an observer, or stops its
+// observers from joining the ISR automatically.
+func losesPromotion(before, after health.Partition) bool {
+	for _, broker := range before.Replicas {
+		if !before.IsObserver(broker) && after.IsObserver(broker) {
+			return true
+		}
+	}
+	return before.HasObserver() && before.AutoPromotes() && !after.AutoPromotes()
 }
