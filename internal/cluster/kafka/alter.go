@@ -161,7 +161,7 @@ func (c *Client) AlterConfigs(ctx context.Context, changes ...ConfigChange) erro
 	var failed failures
 	for batch := range slices.Chunk(changes, alterBatch) {
 		req := kmsg.IncrementalAlterConfigsRequest{Resources: batch}
-		route := c.toController()
+		route := c.toConfigStore()
 		if slices.ContainsFunc(batch, isForOneBroker) {
 			route = c.transport
 		}

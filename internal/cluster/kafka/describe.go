@@ -38,7 +38,10 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 	if err != nil {
 		return nil, err
 	}
+	return c.readSnapshot(ctx, reached, topics)
+}
 
+func (c *Client) readSnapshot(ctx context.Context, reached reachability, topics []string) (*Snapshot, error) {
 	features := reached.features
 	s := reached.snapshot()
 	s.CanEnableELR = features.supportsELR && !features.elr

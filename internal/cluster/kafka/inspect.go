@@ -10,6 +10,7 @@ import (
 
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // CatchUpWindow is how long a follower may take to reach a sampled log end offset of its leader and still count as
@@ -33,7 +34,7 @@ var errChanged = errors.New("the partition changed while it was read")
 //
 // Inspect waits up to [CatchUpWindow] for each of the following: a replica outside the ISR that is behind its leader, a
 // high watermark that does not advance, and an observer that reports that it is not fetching. If a leader changes
-// meanwhile, Inspect starts over, at most twice. It also calls [Client.ReadStates].
+// or a broker is fenced meanwhile, Inspect starts over, at most twice. It also calls [Client.ReadStates].
 //
 // It also needs READ on the topics. Failures to read a log are recorded in [Log.Problem].
 func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, error) {
@@ -42,13 +43,21 @@ func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, erro
 
 // InspectHealth is like [Client.Inspect] for all topics, and is meant for reports. It skips the logs of followers that
 // are in-sync full replicas, unless the RPO depends on them, because the ISR already shows their health. It rechecks
-// conditions that may be temporary: a change that has not reached all brokers, or a voter whose fetch is overdue.
+// conditions that may be temporary: a change that has not reached all brokers, a voter whose fetch is overdue, or a
+// quorum without a leader.
 func (c *Client) InspectHealth(ctx context.Context) (*Snapshot, error) {
+	began := time.Now()
 	s, err := c.inspect(ctx, nil, true)
 	if err != nil {
 		return nil, err
 	}
-	c.recheckVoters(ctx, s)
+
+	switch {
+	case s.NoController && !s.QuorumCommits:
+		s.QuorumCommits = c.awaitCommit(ctx, s.responsive(), began.Add(electionTime))
+	case !s.mayRejectWrites(): // during an outage, a quick answer matters more
+		c.recheckVoters(ctx, s)
+	}
 	return s, ctx.Err()
 }
 
@@ -70,18 +79,18 @@ func (c *Client) InspectForRestart(ctx context.Context) (*Snapshot, error) {
 
 func (c *Client) inspect(ctx context.Context, topics []string, forReport bool) (*Snapshot, error) {
 	for attempt := 1; ; attempt++ {
-		s, err := c.Snapshot(ctx, topics...)
+		cluster, err := c.discover(ctx)
 		if err != nil {
-			return nil, err
+			return nil, c.explainUnreachable(err)
 		}
 
-		in := inspection{Client: c, skipTrusted: forReport}
-		in.readLogs(ctx, s)
-		again := in.changed.Load() || forReport && in.brokersDisagree(s)
-		if !again || attempt == inspectAttempts || !pause(ctx, retryBackoff) {
-			c.ReadStates(ctx, s)
-			s.markStopped()
-			return s, ctx.Err()
+		in := inspection{Client: c, skipTrusted: forReport, final: attempt == inspectAttempts}
+		s, err := in.run(ctx, cluster, topics)
+		if !errors.Is(err, errChanged) {
+			return s, err
+		}
+		if !pause(ctx, retryBackoff) {
+			return nil, ctx.Err()
 		}
 	}
 }
@@ -107,10 +116,46 @@ func (s *Snapshot) markStopped() {
 	}
 }
 
+// run reads a snapshot with its logs. Unless the attempt is final, it returns errChanged if the result would be stale.
+func (in *inspection) run(ctx context.Context, cluster *kmsg.MetadataResponse, topics []string) (*Snapshot, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	if !in.final {
+		in.onFencing(ctx, brokerIDs(cluster), func() { cancel(errChanged) })
+	}
+
+	s, err := in.read(ctx, cluster, topics)
+	if errors.Is(context.Cause(ctx), errChanged) {
+		return nil, errChanged
+	}
+	return s, err
+}
+
+func (in *inspection) read(ctx context.Context, cluster *kmsg.MetadataResponse, topics []string) (*Snapshot, error) {
+	reached, err := in.reachAmong(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	s, err := in.readSnapshot(ctx, reached, topics)
+	if err != nil {
+		return nil, err
+	}
+
+	in.readLogs(ctx, s)
+	if stale := in.changed.Load() || in.skipTrusted && in.brokersDisagree(s); stale && !in.final {
+		return nil, errChanged
+	}
+	in.ReadStates(ctx, s)
+	s.markStopped()
+	return s, ctx.Err()
+}
+
 // inspection is one attempt to read the logs of a snapshot.
 type inspection struct {
 	*Client
 	skipTrusted bool
+	// final is set if no other attempt follows.
+	final bool
 	// changed is set if a response contradicts the snapshot.
 	changed atomic.Bool
 	// unknownReplica is set if a broker does not know a replica that the snapshot assigns to it.
@@ -120,7 +165,7 @@ type inspection struct {
 // brokersDisagree reports whether some brokers have not applied a new topic, a deletion or a new setting yet. It is
 // false during an outage, when another attempt would take long and would not help.
 func (in *inspection) brokersDisagree(s *Snapshot) bool {
-	if s.NoController || len(s.responsive()) < len(s.alive()) {
+	if s.HasSilentNode() {
 		return false
 	}
 	return in.unknownReplica.Load() || slices.ContainsFunc(s.Brokers, func(b Broker) bool { return b.Outdated })

@@ -1,13 +1,13 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
 
-	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -44,13 +44,18 @@ func (c *Client) Overview(ctx context.Context) (*Snapshot, error) {
 // reach chooses the broker from which a snapshot is read. It prefers a broker that reaches the active controller,
 // because a broker on the other side of a network partition has stale metadata. These requests are small, so if the
 // first broker is slow, all others are asked concurrently.
-func (c *Client) reach(ctx context.Context) (r reachability, err error) {
-	if r.cluster, err = c.discover(ctx); err != nil {
-		return r, c.explainUnreachable(err)
+func (c *Client) reach(ctx context.Context) (reachability, error) {
+	cluster, err := c.discover(ctx)
+	if err != nil {
+		return reachability{}, c.explainUnreachable(err)
 	}
+	return c.reachAmong(ctx, cluster)
+}
 
-	brokers := lo.Map(r.cluster.Brokers, func(b kmsg.MetadataResponseBroker, _ int) int32 { return b.NodeID })
-	slices.Sort(brokers)
+// reachAmong is like [Client.reach], given the result of [Client.discover].
+func (c *Client) reachAmong(ctx context.Context, cluster *kmsg.MetadataResponse) (r reachability, err error) {
+	r.cluster = cluster
+	brokers := brokerIDs(cluster)
 	if r.features, err = c.chooseBroker(ctx, brokers); err != nil {
 		return r, fmt.Errorf("ask the cluster for its features: %w", c.explainUnreachable(err))
 	}
@@ -135,8 +140,16 @@ func (c *Client) discover(ctx context.Context) (*kmsg.MetadataResponse, error) {
 		c.brokerCount.Store(int64(len(resp.Brokers)))
 		return resp, nil
 	}
-	return hedged(ctx, hedgeDelay, attempts, attempts, ask)
+
+	// In ZooKeeper mode, kgo chooses the broker every time, and keeps trying the bootstrap servers of a lost zone.
+	delay := hedgeDelay
+	if c.reached.Load() != nil && c.forwarder.Load() == nil {
+		delay /= 4
+	}
+	return hedged(ctx, delay, attempts, attempts, ask)
 }
+
+func brokerIDs(r *kmsg.MetadataResponse) []int32 { return slices.Sorted(maps.Keys(addresses(r))) }
 
 func addresses(r *kmsg.MetadataResponse) map[int32]string {
 	byID := map[int32]string{}
@@ -188,8 +201,16 @@ func askUntilAnswered[R any](
 // when the network is repaired.
 //
 // The request may be sent more than once, so it must be idempotent.
-func (c *Client) toController() kmsg.Requestor {
-	id := c.forwarder.Load()
+func (c *Client) toController() kmsg.Requestor { return c.preferring(c.forwarder.Load()) }
+
+// toConfigStore is like [Client.toController], for a change of the configuration. In ZooKeeper mode, any broker can
+// store that, so it uses the one that has responded last. kgo might pick a bootstrap server that has fallen silent.
+func (c *Client) toConfigStore() kmsg.Requestor {
+	return c.preferring(cmp.Or(c.forwarder.Load(), c.reached.Load()))
+}
+
+// preferring returns a requestor that first tries the given broker, unless that is nil.
+func (c *Client) preferring(id *int32) kmsg.Requestor {
 	if id == nil {
 		return c.transport
 	}

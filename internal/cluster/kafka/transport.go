@@ -72,7 +72,17 @@ type retrying struct {
 	timeout time.Duration
 }
 
+// blockingRequest implements [kmsg.TimeoutRequest]. kgo sends such a request on a separate connection, and closes that
+// connection if the request is canceled.
+type blockingRequest struct{ kmsg.Request }
+
+func (blockingRequest) Timeout() int32 { return 0 }
+
 func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	// A broker serves the requests of a connection in order, and holds this one while its controller is silent.
+	if req.Key() == kmsg.DescribeQuorum.Int16() {
+		req = blockingRequest{req}
+	}
 	if !slices.Contains(reads, kmsg.Key(req.Key())) {
 		return r.broker.Request(ctx, req)
 	}

@@ -30,6 +30,9 @@ import (
 	"observer-patch/internal/cluster/status"
 )
 
+// urgentInterval is the pause between scans while a node is silent, because the ISRs may shrink at any moment.
+const urgentInterval = time.Second
+
 // Options configure a [Watcher].
 type Options struct {
 	// Interval is the pause between scans. Timeout bounds one scan, and one action.
@@ -168,8 +171,11 @@ func (w *Watcher) Scan(ctx context.Context) (pause time.Duration, err error) {
 	if idle {
 		w.startProtector(ctx, s)
 	}
-	if promoted { // the outage may need another observer
+	switch {
+	case promoted: // the outage may need another observer
 		return 0, nil
+	case w.options.Promote && s.HasSilentNode():
+		return min(w.options.Interval, urgentInterval), nil
 	}
 	return w.options.Interval, nil
 }
