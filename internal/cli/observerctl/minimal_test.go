@@ -2,12 +2,14 @@ package observerctl_test
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
@@ -18,6 +20,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/cluster/watch"
 	"observer-patch/test/fakekafka"
 )
 
@@ -308,4 +311,73 @@ func TestAMixedClusterStillExportsDivergedRecords(t *testing.T) {
 		c.runReadOnly(exit.Refused, "salvage export --export-dir export", minimalPage)
 		c.run(exit.Done, "salvage show export", c.acknowledged[4].Key)
 	})
+}
+
+func TestStatusUndoesAForgottenPromotion(t *testing.T) {
+	// Each scan is by a new watcher, which has lost the state of the one before.
+	scan := func(c console) {
+		journal, err := watch.OpenJournal(c.t.TempDir(), "")
+		require.NoError(c.t, err)
+		defer journal.Close()
+		connect := func() (*kafka.Client, error) { return kafka.NewClient(c.Cluster), nil }
+		options := watch.Options{Promote: true, Protect: true, Timeout: time.Minute}
+		watcher := watch.New(connect, journal, watch.NewLogger(io.Discard), options)
+		defer watcher.Close()
+		_, err = watcher.Scan(c.t.Context())
+		require.NoError(c.t, err)
+	}
+	tests := []struct {
+		name, protect, byHand string
+		// leaderless adds a partition whose guard makes watch turn the policy on.
+		leaderless bool
+		want       string
+	}{
+		{name: "the only observer", protect: "--observer 4", want: "demote 4"},
+		{name: "one of two observers", protect: "--observer 4,5 --count 2", want: "demote 4"},
+		{name: "both observers", protect: "--observer 4,5", want: "demote 4 5"},
+		{name: "by the policy", protect: "--observer 4", leaderless: true, want: "policy off"},
+		{name: "by hand", protect: "--observer 4", byHand: "promote 4", want: "demote 4"},
+		{name: "both by hand", protect: "--observer 4,5", byHand: "promote 4 5", want: "demote 4 5"},
+	}
+	for _, test := range tests {
+		for profile, minimal := range map[string][]int32{"minimal": allBrokers, "full": nil} {
+			t.Run(test.name+"/"+profile, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					spec := fakekafka.Spec{Racks: make([]string, 5), Minimal: minimal}
+					c := console{Cluster: fakekafka.New(spec), t: t, input: "yes\n"}
+					c.CreateTopic("orders", 2, []int32{1, 2, 3})
+					c.run(exit.Done, "protect --all "+test.protect)
+					if test.leaderless {
+						c.CreateTopic("narrow", 1, []int32{1, 2, 4})
+						c.run(exit.Done, "protect narrow --replicas 2")
+						c.Write("narrow", 1)
+					}
+
+					c.Kill(1, 2)
+					if test.byHand != "" {
+						c.run(exit.Done, test.byHand)
+					}
+					scan(c)
+					scan(c)
+					require.Len(t, c.Write("orders", 1), 2)
+					c.Start(1, 2)
+					code := exit.Done
+					if !test.leaderless {
+						code = exit.Failed
+						c.CreateTopic("new", 1, []int32{4, 1, 2})
+						scan(c)
+						assert.Equal(t, []int32{4, 1, 2}, c.Partition("new", 0).Replicas)
+					}
+
+					steps := c.status(code).Advice[0].Steps
+					require.Len(t, steps, 1)
+					require.Equal(t, strings.Fields(test.want), steps[0].Args(advice.Connection{}))
+					c.run(exit.Done, test.want)
+					assert.NotContains(t, c.Defaults(), "observer.note.promotions.0")
+					scan(c)
+					c.status(exit.Done)
+				})
+			})
+		}
+	}
 }

@@ -286,6 +286,9 @@ func (o *policyOptions) apply(
 func printUpdates(env *Env, s *kafka.Snapshot, updates kafka.ConfigUpdates) {
 	const unset = "not set"
 	for _, key := range slices.Sorted(maps.Keys(updates)) {
+		if strings.HasPrefix(key, kafka.NotePrefix) {
+			continue
+		}
 		before := cmp.Or(s.Observers.Configs[key], unset)
 		after := unset
 		if updates[key] != nil {

@@ -26,6 +26,7 @@ Use this only if another command advises it, for example for a damaged note. NOT
   report       the output of 'salvage report'
   settled      the list of *.saved.log files that need no further export
   switchover   an interrupted switchover
+  promotions   the promotions that 'watch --promote' has not undone
   failback     the roles that 'switchover --failback' restores
   layout       the replica counts of the topics, and the drained brokers
 

@@ -63,6 +63,7 @@ func (c *Change) note(format string, args ...any) {
 // command must still wait for them.
 func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
 	forgetIfRestored(s, c.Updates)
+	ForgetUndonePromotions(s, c.Updates)
 	c.After = s.Observers.With(c.Updates)
 	c.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && r.selects(b) })
 	for _, t := range s.Topics {

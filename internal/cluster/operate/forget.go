@@ -25,6 +25,7 @@ var forgettingRisks = map[string]string{
 	"settled":    "Saved files that were exported or written off will be reported again.",
 	"switchover": "Status will no longer advise finishing the interrupted switchover.",
 	"failback":   "No failback can restore the observer lists from before the last failover.",
+	"promotions": "Status will no longer advise undoing the promotions that watch has made.",
 	"layout":     "The stored replica counts and the list of drained brokers are deleted; run protect again.",
 }
 

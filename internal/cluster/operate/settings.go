@@ -58,6 +58,7 @@ func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety
 			updates[kafka.SettingPromotion.Key(topic)] = new(string(r.Promotion))
 		}
 	}
+	ForgetUndonePromotions(s, updates)
 	return safety.Plan{Config: updates}, CheckRepair(s, updates)
 }
 

@@ -69,6 +69,17 @@ func checkStandbySiteLeads(f *facts) *Finding {
 		advice.ForgetStep("failback"))
 }
 
+// checkPromotionOpen precedes other advice on placement, which would add observers in place of the promoted ones.
+func checkPromotionOpen(f *facts) *Finding {
+	steps := f.promotions.UndoSteps(f.snapshot)
+	if len(steps) == 0 || f.needsFailback {
+		return nil
+	}
+	return (&Finding{Advice: steps}).explain("A promotion by watch is in effect. Unless watch has stopped or lost its "+
+		"state, it undoes the promotion after the outage and its cooldown. If you make it permanent, run %s.",
+		advice.ForgetStep("promotions"))
+}
+
 // checkRackNotListed looks for a mistyped broker.rack when observers are missing. It reports a broker that is alone in
 // its rack, and that has an observer's position at the end of its assignments.
 func checkRackNotListed(f *facts) *Finding {
@@ -140,6 +151,10 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 	hasOwnList := func(p health.Partition) bool { return f.snapshot.Observers.Own(p.Topic.Name).List.Stored }
 	selected.IgnoredTopics = append(selected.IgnoredTopics, f.topicsWhere(hasOwnList)...)
 
+	if promoted := promotedByHand(f); len(promoted) > 0 {
+		return advice.Demote, onBrokers(promoted...), advice.Forecast{Condition: advice.IfMeantToObserve}
+	}
+
 	candidates := operate.ObserverCandidates(f.snapshot)
 	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
 	// Prefer brokers that are already observers of other topics. They may have no replica of these topics yet, so advise
@@ -159,6 +174,35 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 		return advice.Demote, onBrokers(candidates[len(candidates)-1]), advice.Forecast{Condition: advice.IfMeantToObserve}
 	}
 	return advice.ChooseObserver, selected, advice.Forecast{}
+}
+
+// promotedByHand returns the brokers that seem to have been removed from the default list, which is empty now. The
+// protect command puts observers last, so in the partitions that it has shaped, they mostly follow the full replicas.
+// Other partitions show nothing, because Kafka places a promoted broker like any other.
+func promotedByHand(f *facts) []int32 {
+	s := f.snapshot
+	if f.planner == nil || !s.Observers.HasList(kafka.ClusterDefault) {
+		return nil
+	}
+
+	votes := map[int32]int{}
+	for i := range s.Topics {
+		t := &s.Topics[i]
+		if !f.planner.Has(t) || s.Observers.Own(t.Name).List.Stored {
+			continue
+		}
+		counts := f.planner.ShapeOf(t).Counts()
+		for _, p := range t.Partitions[:f.planner.Shaped(t)] {
+			for position, id := range p.Replicas {
+				if len(p.Replicas) == counts.Total() && position >= counts.Full {
+					votes[id]++
+				} else {
+					votes[id]--
+				}
+			}
+		}
+	}
+	return s.BrokersWhere(func(b kafka.Broker) bool { return votes[b.ID] > 0 })
 }
 
 func checkReplicasMissing(f *facts) *Finding {

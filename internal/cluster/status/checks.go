@@ -111,6 +111,7 @@ var checks = [][]check{
 	placementStage: {
 		{drainOpen, Note, checkDrainOpen, noRestart},
 		{"standby-site-leads", Note, checkStandbySiteLeads, noRestart},
+		{promotionOpen, Note, checkPromotionOpen, noRestart},
 		{"rack-not-listed", Note, checkRackNotListed, noRestart},
 		{"unprotected", Degraded, checkUnprotected, noRestart},
 		{"replicas-missing", Degraded, checkReplicasMissing, noRestart},
@@ -158,6 +159,7 @@ const (
 	logDirectoryFailed     ID = "log-directory-failed"
 	maxLagExceeded         ID = "max-lag-exceeded"
 	noLeader               ID = "no-leader"
+	promotionOpen          ID = "promotion-open"
 	quorumLost             ID = "quorum-lost"
 	replicaDiverged        ID = "replica-diverged"
 	rolesAmbiguous         ID = "roles-ambiguous"

@@ -47,6 +47,8 @@ type facts struct {
 	planner    *layout.Planner
 	// needsFailback is set while the brokers have the roles that a failover gave them.
 	needsFailback bool
+	// promotions are those that watch has made, and that nobody has undone.
+	promotions operate.Promotions
 	// noteErrors maps each damaged note (state that this tool stores in the cluster's configuration) to its error.
 	noteErrors map[string]error
 }
@@ -260,6 +262,7 @@ func (f *facts) loadNotes() {
 	f.Recovery, errs["the open recovery"] = state.Assess(f.snapshot)
 	f.switchover, errs["the unfinished switchover"] = operate.LoadSwitchover(f.snapshot)
 	f.needsFailback, errs["the roles from before the failover"] = operate.NeedsFailback(f.snapshot)
+	f.promotions, errs["the promotions of watch"] = operate.LoadPromotions(f.snapshot)
 	planner, err := layout.NewPlanner(f.snapshot)
 	errs["the layout"] = err
 	f.noteErrors = lo.PickBy(errs, func(_ string, err error) bool { return err != nil })

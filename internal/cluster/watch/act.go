@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"reflect"
 	"time"
 
@@ -106,7 +107,14 @@ func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) erro
 // submit checks against a second snapshot that the action is still needed and loses no records. It then writes the
 // action to the journal, and sends it to the cluster.
 func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error {
-	err := safety.ApplyIf(ctx, w.client, safety.Plan{Config: a.Updates}, nil, func(second *kafka.Snapshot) error {
+	updates := maps.Clone(a.Updates)
+	if a.Verb == promote {
+		operate.NotePromotion(s, updates)
+	} else {
+		operate.ForgetUndonePromotions(s, updates)
+	}
+
+	err := safety.ApplyIf(ctx, w.client, safety.Plan{Config: updates}, nil, func(second *kafka.Snapshot) error {
 		if again, _ := decide(w.policy(second)); again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
 			return errObsolete
 		}

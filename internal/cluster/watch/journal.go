@@ -69,8 +69,8 @@ func ReadJournal(dir string) (*Journal, error) {
 		err = errors.New("the pending demotion refers to a promotion that is not in the file")
 	}
 	if err != nil {
-		return nil, errkind.Refused.Errorf("%s is corrupt: %w; remove it, and manually demote what the audit log shows "+
-			"as promoted", path, err)
+		return nil, errkind.Refused.Errorf("%s is corrupt: %w; remove it, and undo the promotions that "+
+			"'observerctl status' reports", path, err)
 	}
 	return j, nil
 }

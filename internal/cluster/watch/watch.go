@@ -232,7 +232,8 @@ func (w *Watcher) startProtector(ctx context.Context, s *kafka.Snapshot) {
 	}
 
 	p.client.SetLastKnownRacks(w.journal.state.Racks)
-	p.promoting = w.journal.state.Pending != nil || len(w.journal.state.Promotions) > 0
+	noted, _ := operate.LoadPromotions(s) // the scan has reported a damaged note
+	p.promoting = w.journal.state.Pending != nil || len(w.journal.state.Promotions)+len(noted.Lists) > 0
 	w.protecting.Store(true)
 	w.background.Go(func() {
 		defer w.protecting.Store(false)
