@@ -55,6 +55,8 @@ func TestObserverFiles(t *testing.T) {
 		o.Command(exit.Done, "demote", "4", "--ignore-file", "--yes")
 		o.Command(exit.Done, "promote", "4", "--yes")
 		o.AwaitISR("orders", 1, 2, 3, 4)
+		o.Stop(2, 3)
+		o.Command(exit.Refused, "demote", "4", "--yes")
 		o.RequireAcknowledged("orders", traffic)
 	})
 }

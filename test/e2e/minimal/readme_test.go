@@ -48,10 +48,6 @@ func TestReadme(t *testing.T) {
 
 		o.moveControllerBehindLink()
 		o.loseTwoZones("watch")
-		o.Await("the demotion is refused", func(t *assert.CollectT) {
-			code, _ := o.run("demote", "4")
-			require.Equal(t, exit.Refused, code)
-		})
 		o.regainTwoZones()
 		o.awaitAuditLog("promote", "promoted", "demote", "demoted")
 		o.awaitObserver()
