@@ -13,6 +13,7 @@ import (
 
 	"observer-patch/internal/demo"
 	"observer-patch/internal/localkafka"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/tier"
@@ -29,7 +30,7 @@ func TestDemo(t *testing.T) {
 
 // runDemo runs the demo. It returns the number of acknowledged writes for each ISR, and the last sample.
 func runDemo(t *testing.T) (acknowledged map[string]int64, last demo.Sample) {
-	dist := framework.Dist(t, framework.Version)
+	dist := filepath.Dir(framework.BundleWith(t, framework.Version, versions.Minimal))
 	temp := framework.ClusterDir(t)
 	t.Chdir(t.TempDir())
 	// The port locks are stored under TMPDIR. Without this symlink, another test could take the port of a killed broker.

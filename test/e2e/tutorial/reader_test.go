@@ -19,6 +19,7 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/demo"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 )
 
@@ -43,7 +44,8 @@ func ownContexts() *contexts.File {
 func newReader(t testing.TB) *reader {
 	r := &reader{TB: t, dir: framework.ClusterDir(t), tool: framework.Tool(t)}
 	require.NoError(t, os.Symlink(filepath.Dir(framework.Observerctl(t)), r.path("bin")))
-	require.NoError(t, os.Symlink(framework.Dist(t, kafkaVersion), r.path("dist")))
+	bundle := framework.BundleWith(t, kafkaVersion, versions.Minimal)
+	require.NoError(t, os.Symlink(filepath.Dir(bundle), r.path("dist")))
 	require.NoError(t, ownContexts().Write(r.path("contexts.yaml")))
 	framework.Stock(t, kafkaVersion) // download the jars now, so that the commands do not have to
 

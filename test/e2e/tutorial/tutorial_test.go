@@ -17,6 +17,7 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/demo"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/golden"
@@ -59,7 +60,12 @@ func steps(r *reader) []step {
 			require.Empty(r, r.missingRecords())
 		}},
 		{name: "show the replicas"},
-		{name: "the observer is demoted", check: func() { r.requireISR(1, 2) }},
+		{name: "the observer is demoted", check: func() {
+			r.requireISR(1, 2)
+			r.enter(exit.Refused, "observerctl policy --lease 15s") // the first part runs the minimal profile
+		}},
+		{name: "start a cluster with the full profile"},
+		{name: "protect it", check: func() { r.requireISR(1, 2) }},
 		{name: "rehearse without a lease", reportsProblem: true},
 		{name: "set a lease"},
 		{name: "rehearse with a lease"},
@@ -93,6 +99,7 @@ func TestTutorial(t *testing.T) {
 	path := framework.RepositoryPath(t, "docs/operate/tutorial.md")
 	page := clitest.ReadFile(t, path)
 	r := newReader(t)
+	framework.BundleWith(t, kafkaVersion, versions.Full) // other tests share dist, so the demo must not build there
 	remaining := steps(r)
 	require.Len(t, codeBlock.FindAllString(page, -1), len(remaining), "each block of commands needs a step")
 

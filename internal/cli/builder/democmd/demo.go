@@ -37,7 +37,7 @@ func New(env *cmdutil.Env) *cobra.Command {
 		Long: `Start four patched brokers locally, and kill two of the three in-sync replicas under traffic. The
 observer joins the ISR, and writes continue.
 
-The demo builds the full profile if necessary, needs 2 GB of memory, and uses shorter timeouts than Kafka's
+The demo builds the patched jars if necessary, needs 2 GB of memory, and uses shorter timeouts than Kafka's
 defaults. It deletes the cluster afterwards.`,
 		Example: "  observer-patch demo\n  observer-patch demo 3.9.2",
 		Args:    cobra.MatchAll(noMisspelledSubcommand, cobra.MaximumNArgs(1)),
@@ -84,7 +84,7 @@ func checkLinux() error {
 }
 
 func run(ctx context.Context, env *cmdutil.Env, version, eventsFile string) error {
-	opt, err := prepare(ctx, env, version)
+	opt, err := prepare(ctx, env, version, versions.Minimal)
 	if err != nil {
 		return err
 	}
@@ -103,11 +103,10 @@ func run(ctx context.Context, env *cmdutil.Env, version, eventsFile string) erro
 	return err
 }
 
-// prepare returns the demo options for a Kafka version. It builds the patched jars if they are missing. The demo
-// shows automatic promotion and the site failover, so it needs the full profile.
-func prepare(ctx context.Context, env *cmdutil.Env, version string) (demo.Options, error) {
+// prepare returns the demo options for a Kafka version. It builds the patched jars if they are missing.
+func prepare(ctx context.Context, env *cmdutil.Env, version string, profile versions.Profile) (demo.Options, error) {
 	selection := cmdutil.TargetFlags{Versions: []string{version}}
-	selection.Profile = string(versions.Full)
+	selection.Profile = string(profile)
 	p, targets, err := new(cmdutil.SourceFlags).Open(env, &selection)
 	if err != nil {
 		return demo.Options{}, err
@@ -115,7 +114,8 @@ func prepare(ctx context.Context, env *cmdutil.Env, version string) (demo.Option
 
 	target := targets[0]
 	if _, err := os.Stat(filepath.Join(dist, target.String())); errors.Is(err, fs.ErrNotExist) {
-		fmt.Fprintf(env.Out, "Building the full profile for Kafka %s first. This takes a minute or two.\n", target.Release)
+		fmt.Fprintf(env.Out, "Building the %s profile for Kafka %s first. This takes a minute or two.\n",
+			profile, target.Release)
 		if err := buildcmd.Build(ctx, env, selection, dist); err != nil {
 			return demo.Options{}, err
 		}

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
@@ -17,6 +18,7 @@ import (
 	"observer-patch/internal/demo"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/versions"
 )
 
 // withHome adapts run to cobra's RunE, and passes it the state directory of the practice cluster, which is the local
@@ -43,7 +45,7 @@ func brokersOrRacks(_ *cobra.Command, args []string) error {
 }
 
 func newUp(env *cmdutil.Env) *cobra.Command {
-	var topology string
+	var topology, profile string
 	cmd := &cobra.Command{
 		Use:   "up [VERSION]",
 		Short: "Start a local cluster to practice on, and leave it running",
@@ -54,22 +56,29 @@ A producer writes to the topic "orders". Run 'observerctl protect' to add observ
 
   two-sites   brokers 1 and 2 in rack east host the topics; 3 and 4 are in west
   3+1         brokers 1 to 3 in racks a, b and c host the topics; 4 is in d`,
-		Example: "  observer-patch demo up\n  observer-patch demo up --topology 3+1",
+		Example: "  observer-patch demo up\n  observer-patch demo up --topology 3+1\n  observer-patch demo up --profile full",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: withHome(func(ctx context.Context, home demo.Home, args []string) error {
-			return runUp(ctx, env, home, versionOf(args), demo.Topology(topology))
+			return runUp(ctx, env, home, versionOf(args), demo.Topology(topology), versions.Profile(profile))
 		}),
 	}
 	cmd.Flags().StringVar(&topology, "topology", string(demo.TwoSites), "two-sites or 3+1")
+	cmd.Flags().StringVar(&profile, "profile", string(versions.Minimal), "minimal, or full to practice a site failover")
 	return cmd
 }
 
-func runUp(ctx context.Context, env *cmdutil.Env, home demo.Home, version string, topology demo.Topology) error {
+func runUp(
+	ctx context.Context, env *cmdutil.Env, home demo.Home, version string, topology demo.Topology,
+	profile versions.Profile,
+) error {
 	if topology != demo.TwoSites && topology != demo.ThreePlusOne {
 		return errkind.Invalid.Errorf("--topology %q: expected %s or %s", topology, demo.TwoSites, demo.ThreePlusOne)
 	}
+	if !slices.Contains(versions.Profiles, profile) {
+		return errkind.Invalid.Errorf("--profile %q: expected %s or %s", profile, versions.Minimal, versions.Full)
+	}
 
-	prepared, err := prepare(ctx, env, version)
+	prepared, err := prepare(ctx, env, version, profile)
 	if err != nil {
 		return err
 	}
@@ -78,7 +87,7 @@ func runUp(ctx context.Context, env *cmdutil.Env, home demo.Home, version string
 		return err
 	}
 
-	fmt.Fprintf(env.Err, "Starting Kafka %s. This takes up to a minute.\n", prepared.Release)
+	fmt.Fprintf(env.Err, "Starting Kafka %s with the %s profile. This takes up to a minute.\n", prepared.Release, profile)
 	config := demo.Config{Topology: topology, Classpath: prepared.Kafka.Patched, Java: prepared.Kafka.JDK.Tool("java")}
 	state, err := home.Up(ctx, config, exec.Command(self, "demo", "supervise"))
 	if err != nil {
@@ -130,7 +139,8 @@ func newStop(env *cmdutil.Env) *cobra.Command {
 		Short: "Kill brokers of the practice cluster",
 		Long: `Kill brokers as a crash would. Their data stays on disk.
 
-To practice a failover that loses records, stop all in-sync replicas with --lose-records.`,
+To practice a failover that loses records, stop all in-sync replicas with --lose-records. 'observerctl failover'
+needs a cluster from 'demo up --profile full'.`,
 		Example: "  observer-patch demo stop 1\n  observer-patch demo stop east --lose-records",
 		Args:    brokersOrRacks,
 		RunE: withHome(func(ctx context.Context, home demo.Home, targets []string) error {
