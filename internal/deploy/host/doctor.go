@@ -312,11 +312,6 @@ func (r *Report) checkProvenance(h *Home) {
 func (r *Report) checkIDsFile(h *Home, name string) {
 	f, err := os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if errors.Is(err, fs.ErrNotExist) {
-		if r.Patch.Profile == "minimal" {
-			r.addFinding(Note, "ids-file-missing",
-				"let 'observerctl protect' write it, or set "+IDsFileVariable+" to the path that the node uses",
-				"%s does not exist, and the minimal profile takes its observers from that file", name)
-		}
 		return
 	}
 
@@ -341,7 +336,8 @@ func (r *Report) checkIDsFile(h *Home, name string) {
 
 	if err := validateIDsFile(f); err != nil {
 		r.addFinding(Error, "ids-file-invalid", "list only broker IDs, separated by commas or white space",
-			"nodes reject %s, because %v; a node that starts now would let the observers join the ISR", name, err)
+			"nodes reject %s, because %v; unless the cluster stores a list, a node that starts now would let the "+
+				"observers join the ISR", name, err)
 	}
 
 	if dir, err := filepath.EvalSymlinks(filepath.Dir(name)); err == nil && strings.HasPrefix(dir+"/", h.Dir+"/") {

@@ -25,8 +25,8 @@ func (m Mode) Includes(want Mode) bool { return m == want || m == Both }
 type Profile string
 
 const (
-	// Minimal is the default. It supports only observers that are configured in the observer.ids file, and includes the
-	// fixes for upstream's defects.
+	// Minimal is the default. It has one observer list and one promotion policy for the whole cluster, and includes
+	// the fixes for upstream's defects.
 	Minimal Profile = "minimal"
 	// Full is the whole patch.
 	Full Profile = "full"

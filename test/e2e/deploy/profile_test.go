@@ -6,7 +6,6 @@ package deploy
 import (
 	"encoding/json"
 	"path/filepath"
-	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -36,7 +35,9 @@ func TestMinimalBundleIsNamedAndVerified(t *testing.T) {
 	var report host.Report
 	require.NoError(t, json.Unmarshal([]byte(clitest.MustRun(t, "doctor", home, "-o", "json")), &report))
 	assert.Equal(t, "minimal", report.Patch.Profile)
-	assert.True(t, slices.ContainsFunc(report.Findings, func(f host.Finding) bool { return f.Code == "ids-file-missing" }))
+	for _, finding := range report.Findings {
+		assert.NotContains(t, finding.Code, "ids-file", "the file is optional")
+	}
 
 	clitest.MustRun(t, "verify", dir, "--kafka-home", home)
 }
