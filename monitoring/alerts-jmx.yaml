@@ -22,7 +22,7 @@ groups:
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsunderminisr
 
       # A new leader briefly rejects writes. irate limits that spike to one scrape, so it does not trigger the alert.
-      - alert: KafkaObserverMaxLagExceeded
+      - alert: KafkaObserverMaxLagExceeded # needs the full profile
         expr: sum by (cluster) (irate(kafka_server_replicamanager_observermaxlagrefusedcount[5m])) > 0
         for: 2m
         labels: {severity: critical, source: jmx}
@@ -33,7 +33,7 @@ groups:
 
       # Clients leave an isolated broker, so the rejections stop while the outage continues. The second condition keeps
       # the alert firing for as long as the broker's metadata is stale.
-      - alert: KafkaObserverLeaseExpired
+      - alert: KafkaObserverLeaseExpired # needs the full profile
         expr: |
           irate(kafka_server_replicamanager_observerleaserefusedcount[5m]) > 0
           or (
@@ -68,7 +68,7 @@ groups:
           description: "{{ $value }} replica(s) on {{ $labels.instance }} may hold lost records."
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverdiverged
 
-      - alert: KafkaObserverRecordsSaved
+      - alert: KafkaObserverRecordsSaved # needs the full profile
         expr: kafka_server_replicamanager_observersavedbytes > 0
         for: 1m
         labels: {severity: warning, source: jmx}

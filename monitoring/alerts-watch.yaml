@@ -24,7 +24,7 @@ groups:
           findings: below-min-isr
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsunderminisr
 
-      - alert: KafkaObserverMaxLagExceeded
+      - alert: KafkaObserverMaxLagExceeded # needs the full profile
         expr: max by (cluster) (observer_patch_partitions{state="max_lag_exceeded"}) > 0
         for: 2m
         labels: {severity: critical, source: watch}
@@ -34,7 +34,7 @@ groups:
           findings: max-lag-exceeded
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobservermaxlagexceeded
 
-      - alert: KafkaObserverLeaseExpired
+      - alert: KafkaObserverLeaseExpired # needs the full profile
         expr: max by (cluster) (observer_patch_partitions{state="lease_expired"}) > 0
         for: 2m
         labels: {severity: critical, source: watch}
@@ -64,7 +64,7 @@ groups:
           findings: replica-diverged, records-lost
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverdiverged
 
-      - alert: KafkaObserverRecordsSaved
+      - alert: KafkaObserverRecordsSaved # needs the full profile
         expr: max by (cluster, broker) (observer_patch_saved_bytes) > 0
         for: 1m
         labels: {severity: warning, source: watch}
@@ -74,7 +74,7 @@ groups:
           findings: recovery-open
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverrecordssaved
 
-      - alert: KafkaRecoveryOpen
+      - alert: KafkaRecoveryOpen # needs the full profile
         expr: max by (cluster) (observer_patch_recovery_open) > 0
         for: 1m
         labels: {severity: warning, source: watch}
@@ -211,7 +211,7 @@ groups:
           description: "Scans by {{ $labels.instance }} fail, so the state of the cluster is unknown."
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#observerwatchscanfailing
 
-      - alert: KafkaFailoverNotReady
+      - alert: KafkaFailoverNotReady # needs the full profile
         expr: min by (cluster) (observer_patch_failover_ready) == 0
         for: 15m
         labels: {severity: warning, source: watch}

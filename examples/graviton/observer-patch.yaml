@@ -1,6 +1,6 @@
 # yaml-language-server: $schema=observer-patch.schema.json
 kafka: 4.3.1
-# The default profile is minimal. For the truncation guard and the site failover:
+# The default profile is minimal. For settings per topic, saved records and the site failover:
 # profile: full
 # Kafka's own Gradle build must succeed. If your network blocks Gradle's hosts, use the generated build:
 # source: maven

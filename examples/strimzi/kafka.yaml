@@ -24,14 +24,17 @@ spec:
     # The observer.* settings do not belong here. 'observerctl protect' stores them in the cluster.
     config:
       min.insync.replicas: 2
-      # Three full replicas and the observer.
-      default.replication.factor: 4
-      offsets.topic.replication.factor: 4
-      transaction.state.log.replication.factor: 4
+      # These count the full replicas. 'watch --protect' adds the observer.
+      default.replication.factor: 3
+      offsets.topic.replication.factor: 3
+      transaction.state.log.replication.factor: 3
       transaction.state.log.min.isr: 2
-      share.coordinator.state.topic.replication.factor: 4
+      share.coordinator.state.topic.replication.factor: 3
       share.coordinator.state.topic.min.isr: 2
-      # Consumers that set client.rack read from the replica in their own zone, even if it is the observer.
+      # On Kafka 4.3, a lost controller would otherwise delay a promotion; see docs/operate/tuning.md.
+      controller.socket.timeout.ms: 2000
+      # Consumers that set client.rack read from the replica in their own zone. Reading from the observer needs
+      # the full profile.
       replica.selector.class: org.apache.kafka.common.replica.RackAwareReplicaSelector
   entityOperator:
     # Creates the certificate and the ACLs for the KafkaUser in watch.yaml.

@@ -76,7 +76,7 @@ spec:
                   - {key: kubernetes.io/arch, operator: In, values: [arm64]}
                   - {key: topology.kubernetes.io/zone, operator: In, values: [zone-c]}
 ---
-# This is an ordinary broker until you run 'observerctl protect --rack zone-d', which makes its replicas observers.
+# This is an ordinary broker until you run 'observerctl protect --observer 4', which makes its replicas observers.
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaNodePool
 metadata:

@@ -30,7 +30,7 @@ spec:
             findings: below-min-isr
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkapartitionsunderminisr
 
-        - alert: KafkaObserverMaxLagExceeded
+        - alert: KafkaObserverMaxLagExceeded # needs the full profile
           expr: max by (cluster) (observer_patch_partitions{state="max_lag_exceeded"}) > 0
           for: 2m
           labels: {severity: critical, source: watch}
@@ -40,7 +40,7 @@ spec:
             findings: max-lag-exceeded
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobservermaxlagexceeded
 
-        - alert: KafkaObserverLeaseExpired
+        - alert: KafkaObserverLeaseExpired # needs the full profile
           expr: max by (cluster) (observer_patch_partitions{state="lease_expired"}) > 0
           for: 2m
           labels: {severity: critical, source: watch}
@@ -70,7 +70,7 @@ spec:
             findings: replica-diverged, records-lost
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverdiverged
 
-        - alert: KafkaObserverRecordsSaved
+        - alert: KafkaObserverRecordsSaved # needs the full profile
           expr: max by (cluster, broker) (observer_patch_saved_bytes) > 0
           for: 1m
           labels: {severity: warning, source: watch}
@@ -80,7 +80,7 @@ spec:
             findings: recovery-open
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverrecordssaved
 
-        - alert: KafkaRecoveryOpen
+        - alert: KafkaRecoveryOpen # needs the full profile
           expr: max by (cluster) (observer_patch_recovery_open) > 0
           for: 1m
           labels: {severity: warning, source: watch}
@@ -217,7 +217,7 @@ spec:
             description: "Scans by {{ $labels.instance }} fail, so the state of the cluster is unknown."
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#observerwatchscanfailing
 
-        - alert: KafkaFailoverNotReady
+        - alert: KafkaFailoverNotReady # needs the full profile
           expr: min by (cluster) (observer_patch_failover_ready) == 0
           for: 15m
           labels: {severity: warning, source: watch}

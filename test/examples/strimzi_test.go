@@ -17,6 +17,7 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/observerctl"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
@@ -112,7 +113,9 @@ func TestStrimziImageIsTheOneThatTheGuideBuilds(t *testing.T) {
 	kafka := manifestsOfKind(t, "Kafka")[0]
 	version := get[string](t, kafka, "$.spec.kafka.version")
 	image := get[string](t, kafka, "$.spec.kafka.image")
-	command := "observer-patch image dist/" + maventest.Target(t, version).String() +
+	target := maventest.Target(t, version)
+	target.Profile = versions.Minimal
+	command := "observer-patch image dist/" + target.String() +
 		" --with-observerctl --base quay.io/strimzi/kafka:" + strimziVersion + "-kafka-" + version +
 		" --push " + image + "\n"
 	assert.Contains(t, readText(t, "docs/ship/kubernetes.md"), command)

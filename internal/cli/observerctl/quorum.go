@@ -57,7 +57,10 @@ surviving controllers, leave the brokers running, and run this command on a surv
 
 The command backs up the controller's metadata log, and replaces the log with the newest surviving metadata. For
 a static quorum, it also edits controller.quorum.voters in FILE. For the whole procedure, see 'observerctl help
-lost-site'.`,
+lost-site'.
+
+Requires the full profile of the patch. With the minimal one, restart a majority of the controllers on their own
+disks.`,
 		Example: `  observerctl quorum recover --config controller.properties --dry-run
   observerctl quorum recover --config controller.properties --fenced
   observerctl quorum recover --config controller.properties --fenced --from copy-of-broker-4`,

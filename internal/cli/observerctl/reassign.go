@@ -34,7 +34,7 @@ kafka-reassign-partitions, or placement constraints for the given topics:
    "observers": [{"count": 1, "constraints": {"rack": "c"}}]}
 
 Constraints are stored as the topics' layout (see 'observerctl protect'). The optional field
-observerPromotionPolicy sets the promotion policy.
+observerPromotionPolicy sets the topics' promotion policy, which requires the full profile.
 
 If you interrupt the command, Kafka continues the reassignment. You can then run the command again to finish, or
 use --cancel. Canceling does not remove observers that were already added.

@@ -34,7 +34,7 @@ func newSalvageDelete(env *Env) *cobra.Command {
 removes these files. The command first verifies that the export contains their records. The broker may be
 running.
 
-Requires write permission on the log directories.`,
+Only the full profile saves such files. Requires write permission on the log directories.`,
 		Example: `  observerctl salvage delete --log-dir /var/lib/kafka/data --export-dir incident`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return o.report(env, func(env *Env) error { return o.run(cmd.Context(), env, args) })

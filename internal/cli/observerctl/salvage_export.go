@@ -38,7 +38,8 @@ func newSalvageExport(env *Env) *cobra.Command {
 		Long: `Export the records that online replicas have and their leaders lack, without changing the cluster. With
 --log-dir, export a broker's *.saved.log files instead.
 
-Requires the ACLs of 'observerctl status', or read permission on the log directories.`,
+Requires the full profile of the patch, and the ACLs of 'observerctl status'. With --log-dir, it requires only read
+permission on the log directories.`,
 		Example: `  observerctl salvage export --export-dir incident
   observerctl salvage export orders --log-dir /var/lib/kafka/data --export-dir incident`,
 		RunE: func(cmd *cobra.Command, args []string) error {
