@@ -337,6 +337,7 @@ func TestStatusUndoesAForgottenPromotion(t *testing.T) {
 		{name: "both observers", protect: "--observer 4,5", want: "demote 4 5"},
 		{name: "by the policy", protect: "--observer 4", leaderless: true, want: "policy off"},
 		{name: "by hand", protect: "--observer 4", byHand: "promote 4", want: "demote 4"},
+		{name: "one of two by hand", protect: "--observer 4,5 --count 2", byHand: "promote 4", want: "demote 4"},
 		{name: "both by hand", protect: "--observer 4,5", byHand: "promote 4 5", want: "demote 4 5"},
 	}
 	for _, test := range tests {
@@ -369,7 +370,9 @@ func TestStatusUndoesAForgottenPromotion(t *testing.T) {
 						assert.Equal(t, []int32{4, 1, 2}, c.Partition("new", 0).Replicas)
 					}
 
-					steps := c.status(code).Advice[0].Steps
+					procedures := c.status(code).Advice
+					require.Len(t, procedures, 1)
+					steps := procedures[0].Steps
 					require.Len(t, steps, 1)
 					require.Equal(t, strings.Fields(test.want), steps[0].Args(advice.Connection{}))
 					c.run(exit.Done, test.want)

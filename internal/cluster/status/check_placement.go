@@ -115,6 +115,9 @@ func checkUnprotected(f *facts) *Finding {
 			subject("Observer", cordoned, "is", "are"), kafka.CordonedKey)
 	}
 
+	if finding.Advice = demoteFormerObservers(f); len(finding.Advice) > 0 {
+		return finding
+	}
 	switch unlisted := slices.DeleteFunc(slices.Clone(topics), f.listsBroker); {
 	case len(unlisted) > 0:
 		return finding.advise(chooseObservers(f, unlisted))
@@ -151,10 +154,6 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 	hasOwnList := func(p health.Partition) bool { return f.snapshot.Observers.Own(p.Topic.Name).List.Stored }
 	selected.IgnoredTopics = append(selected.IgnoredTopics, f.topicsWhere(hasOwnList)...)
 
-	if promoted := promotedByHand(f); len(promoted) > 0 {
-		return advice.Demote, onBrokers(promoted...), advice.Forecast{Condition: advice.IfMeantToObserve}
-	}
-
 	candidates := operate.ObserverCandidates(f.snapshot)
 	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
 	// Prefer brokers that are already observers of other topics. They may have no replica of these topics yet, so advise
@@ -176,10 +175,10 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 	return advice.ChooseObserver, selected, advice.Forecast{}
 }
 
-// promotedByHand returns the brokers that seem to have been removed from the default list, which is empty now. The
+// demoteFormerObservers advises demoting the brokers that an operator seems to have removed from the default list. The
 // protect command puts observers last, so in the partitions that it has shaped, they mostly follow the full replicas.
 // Other partitions show nothing, because Kafka places a promoted broker like any other.
-func promotedByHand(f *facts) []int32 {
+func demoteFormerObservers(f *facts) []advice.Step {
 	s := f.snapshot
 	if f.planner == nil || !s.Observers.HasList(kafka.ClusterDefault) {
 		return nil
@@ -194,7 +193,7 @@ func promotedByHand(f *facts) []int32 {
 		counts := f.planner.ShapeOf(t).Counts()
 		for _, p := range t.Partitions[:f.planner.Shaped(t)] {
 			for position, id := range p.Replicas {
-				if len(p.Replicas) == counts.Total() && position >= counts.Full {
+				if len(p.Replicas) == counts.Total() && position >= counts.Full && !s.Listed(t.Name, id) {
 					votes[id]++
 				} else {
 					votes[id]--
@@ -202,7 +201,13 @@ func promotedByHand(f *facts) []int32 {
 			}
 		}
 	}
-	return s.BrokersWhere(func(b kafka.Broker) bool { return votes[b.ID] > 0 })
+
+	promoted := s.BrokersWhere(func(b kafka.Broker) bool { return votes[b.ID] > 0 })
+	if len(promoted) == 0 {
+		return nil
+	}
+	forecast := advice.Forecast{Condition: advice.IfMeantToObserve}
+	return []advice.Step{{Kind: advice.Demote, Targets: onBrokers(promoted...), Forecast: forecast}}
 }
 
 func checkReplicasMissing(f *facts) *Finding {
@@ -256,7 +261,7 @@ func undoPromotion(f *facts, topics []string) []advice.Step {
 			return []advice.Step{{Kind: advice.Demote, Targets: targets, Forecast: forecast}}
 		}
 	}
-	return nil
+	return demoteFormerObservers(f)
 }
 
 // checkNoSpareReplica finds partitions that have observers and exactly min.insync.replicas full replicas. A "spare" is
