@@ -14,11 +14,12 @@ private ReplicaPlacer replicaPlacer(String topic) {
         List<UsableBroker> chosen = new ArrayList<>();
         List<UsableBroker> listed = new ArrayList<>();
         cluster.usableBrokers().forEachRemaining(b -> (observers(topic).contains(b.id()) ? listed : chosen).add(b));
+        // Spread topics over the observer brokers, preferring those that are running.
+        java.util.Collections.shuffle(listed);
+        listed.sort(java.util.Comparator.comparing(UsableBroker::fenced));
         // If too few other brokers are usable right now, Kafka rejects the request, as it would without observers.
-        if (chosen.size() >= wantedFullReplicas(topic, spec.numReplicas())) {
-            listed.sort(java.util.Comparator.comparing(UsableBroker::fenced));
+        if (chosen.size() >= wantedFullReplicas(topic, spec.numReplicas()))
             listed.stream().limit(Math.max(0, spec.numReplicas() - chosen.size())).forEach(chosen::add);
-        }
         return placeOn(chosen, spec);
     };
 }
