@@ -5,13 +5,14 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/report"
 )
 
 // Mutation is the result of mutation testing. Each hook (an edit that the patch makes to Kafka's source) is broken in
 // turn, and a test must detect the defect.
 type Mutation struct {
-	// Patches identifies the unmutated patch for each Kafka version.
+	// Patches identifies the unmutated patch for each Kafka version and profile.
 	Patches []Patch `json:"patches"`
 	// Tests is a digest of the Java tests that ran.
 	Tests   string         `json:"tests,omitempty"`
@@ -20,8 +21,9 @@ type Mutation struct {
 
 // Mutant is a defect in one hook, and the test that must detect it.
 type Mutant struct {
-	Hook    string `json:"hook"`
-	Release string `json:"release"`
+	Hook    string           `json:"hook"`
+	Release string           `json:"release"`
+	Profile versions.Profile `json:"profile"`
 	// From is replaced with To. If From is empty, the hook is omitted.
 	From string `json:"from,omitempty"`
 	To   string `json:"to,omitempty"`
@@ -79,7 +81,8 @@ func (m Mutation) Problems() []string {
 	var problems []string
 	for _, r := range m.Results {
 		if r.Outcome != Killed {
-			problems = append(problems, fmt.Sprintf("the mutant of `%s` on %s: %s", r.Hook, r.Release, r.Outcome))
+			problems = append(problems,
+				fmt.Sprintf("the mutant of `%s` on %s (%s): %s", r.Hook, r.Release, r.Profile, r.Outcome))
 		}
 	}
 	return problems
@@ -93,11 +96,11 @@ is tested, not that every branch is.`
 func (m Mutation) describe(page *report.Page) {
 	outcomes := lo.GroupBy(m.Results, func(r MutantResult) MutantOutcome { return r.Outcome })
 	hooks := lo.UniqBy(m.Results, func(r MutantResult) string { return r.Hook })
-	page.Textf("**%d of %d mutants killed**, %d not run. Each of the patch's %d hooks has a mutant; a test enforces that.",
+	page.Textf("**%d of %d mutants killed**, %d not run. They cover all %d hooks and stand-ins; a test enforces that.",
 		len(outcomes[Killed]), len(m.Results), len(outcomes[NotRun]), len(hooks))
 	page.Text(mutationMethod)
 
-	table := report.NewTable("hook", "release", "mutation", "test", "result", "date (UTC)", "commit")
+	table := report.NewTable("hook", "release", "profile", "mutation", "test", "result", "date (UTC)", "commit")
 	for _, r := range m.Results {
 		change := "omitted"
 		if r.From != "" {
@@ -107,7 +110,7 @@ func (m Mutation) describe(page *report.Page) {
 		if r.Outcome != Killed {
 			outcome = "**" + outcome + "**"
 		}
-		table.Row(r.Hook, r.Release, change, "`"+r.Test+"`", outcome, r.Date, r.Commit)
+		table.Row(r.Hook, r.Release, r.Profile, change, "`"+r.Test+"`", outcome, r.Date, r.Commit)
 	}
 	page.Table(table)
 }

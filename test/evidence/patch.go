@@ -40,11 +40,12 @@ func (p Patch) matches(locked bundle.LockedOutput) bool {
 	return p.Diff != "" && p.Diff == locked.Diff
 }
 
-// unchangedVersions returns the set of Kafka versions whose diff is the same in both lists.
+// unchangedVersions returns the set of Kafka versions whose stored diffs, one per profile, are all in present.
 func unchangedVersions(stored, present []Patch) map[string]bool {
 	unchanged := map[string]bool{}
 	for _, old := range stored {
-		unchanged[old.Release] = slices.ContainsFunc(present, func(p Patch) bool {
+		soFar, seen := unchanged[old.Release]
+		unchanged[old.Release] = (soFar || !seen) && slices.ContainsFunc(present, func(p Patch) bool {
 			return p.Release == old.Release && p.Diff == old.Diff
 		})
 	}

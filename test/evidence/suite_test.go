@@ -38,6 +38,16 @@ func TestReusableResults(t *testing.T) {
 	}
 }
 
+func TestAChangeToEitherProfileOutdatesTheMutantsOfAVersion(t *testing.T) {
+	mutation := Mutation{
+		Patches: []Patch{{Release: "4.1.0", Diff: "full"}, {Release: "4.1.0", Diff: "minimal"}},
+		Results: []MutantResult{{Mutant: Mutant{Release: "4.1.0"}, Origin: Origin{Commit: "0123456789ab"}}},
+	}
+	assert.Len(t, mutation.Reusable(mutation.Patches), 1)
+	assert.Empty(t, mutation.Reusable(mutation.Patches[:1]))
+	assert.Empty(t, mutation.Reusable(mutation.Patches[1:]))
+}
+
 func TestPutReplacesTheResultOfAModule(t *testing.T) {
 	tested := Patch{Release: "4.1.0"}
 	var u UpstreamTests

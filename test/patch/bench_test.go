@@ -51,7 +51,7 @@ type jmhResult struct {
 
 // newJMHHarness compiles a class in testdata/java/bench against the full profile.
 func newJMHHarness(t *testing.B, class string) *harness {
-	h := newCoreHarness(t, brokerVersion)
+	h := newCoreHarness(t, full(brokerVersion))
 	for _, a := range maventest.Fetch(t.Context(), t, jmh) {
 		h.classPath = append(h.classPath, a.Path)
 	}
@@ -128,7 +128,7 @@ func BenchmarkIdleFetch(t *testing.B) {
 
 	answer := filepath.Join(t.TempDir(), "waits")
 	var classes []string
-	plan, _ := planOf(t, brokerVersion)
+	plan, _ := planOf(t, full(brokerVersion))
 	for _, f := range plan.Tree.Files {
 		if path.Base(path.Dir(f.Path)) == "observer" {
 			classes = append(classes, strings.TrimSuffix(path.Base(f.Path), ".java"))
@@ -150,7 +150,7 @@ func BenchmarkIdleFetch(t *testing.B) {
 // that costs.
 func BenchmarkFencing(t *testing.B) {
 	type cost struct{ CPUNanos, Bytes float64 }
-	patched := newMetadataHarness(t, brokerVersion, "")
+	patched := newMetadataHarness(t, full(brokerVersion), "")
 	patched.compileTests(t, "rules", "controller", "fencing")
 	stock := *patched
 	stock.classPath = slices.Delete(slices.Clone(patched.classPath), 1, 2) // entry 1 holds the patched classes

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/samber/lo"
+
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
@@ -13,7 +15,17 @@ import (
 // simulated sequences of failures and requests during which invariants are checked.
 func TestController(t *testing.T) {
 	t.Parallel()
-	h := newMetadataHarness(t, brokerVersion, "")
+	testController(t, minimal(brokerVersion))
+}
+
+func TestControllerOnTheFullProfile(t *testing.T) {
+	tier.CI(t)
+	t.Parallel()
+	testController(t, full(brokerVersion))
+}
+
+func testController(t *testing.T, b build) {
+	h := newMetadataHarness(t, b, "")
 	h.compileTests(t, "rules", "controller")
 	h.compileHistories(t)
 
@@ -26,7 +38,11 @@ func TestController(t *testing.T) {
 func TestControllerVariants(t *testing.T) {
 	tier.Shard(t, "patch")
 	t.Parallel()
-	newest := newMetadataHarness(t, maventest.Target(t, "latest").Release.String(), "")
+	forEachProfile(t, maventest.Target(t, "latest").Release.String(), testControllerVariants)
+}
+
+func testControllerVariants(t *testing.T, latest build) {
+	newest := newMetadataHarness(t, latest, "")
 	newest.compileTests(t, "rules", "controller")
 	newest.compileHistories(t)
 	ourTests := newest.classPath[:2:2] // these classes work with all Kafka versions
@@ -46,7 +62,7 @@ func TestControllerVariants(t *testing.T) {
 			t.Parallel()
 			h := newest
 			if test.version != newest.version {
-				h = newMetadataHarness(t, test.version, "")
+				h = newMetadataHarness(t, build{test.version, latest.profile}, "")
 				h.classPath = append(ourTests, h.classPath...)
 			}
 			t.Run("Rules", func(t *testing.T) { testControllerRules(t, h) })
@@ -59,14 +75,12 @@ func TestControllerVariants(t *testing.T) {
 
 // testControllerRules runs the Java tests that apply to the Kafka version of the harness.
 func testControllerRules(t *testing.T, h *harness) {
-	classes := []string{
-		"ConfigTest", "ElectionTest", "FollowerTest", "LineageRulesTest", "ReassignmentTest", "SavedRecordsTest",
-	}
+	classes := h.testsIn(t, "rules")
 	if strings.HasPrefix(h.version, "4.") {
 		classes = append(classes, "ImageTest")
 	}
 	if slices.Contains(withTestJars, h.version) {
-		classes = append(classes, "ControllerTest", "OverrideTest", "PlacementTest", "ProposalTest")
+		classes = append(classes, lo.Without(h.testsIn(t, "controller"), "ImageTest", "ElrTest")...)
 	}
 	if strings.HasPrefix(h.version, "4.") && slices.Contains(withTestJars, h.version) {
 		classes = append(classes, "ElrTest")

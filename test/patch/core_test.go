@@ -23,11 +23,11 @@ const (
 	zooKeeperVersion = "3.9.2"
 )
 
-// newCoreHarness returns a harness for the patched jars of a Kafka version. Other test suites share the same build.
-func newCoreHarness(t testing.TB, version string) *harness {
+// newCoreHarness returns a harness for the patched jars of a build. Other test suites share these jars.
+func newCoreHarness(t testing.TB, b build) *harness {
 	t.Helper()
-	h, _, _ := compileInputs(t, version)
-	h.classPath = slices.Concat(framework.Patched(t, version).PatchedJars(), h.classPath)
+	h, _, _ := compileInputs(t, b)
+	h.classPath = slices.Concat(framework.PatchedWith(t, b.version, b.profile).PatchedJars(), h.classPath)
 	return h
 }
 
@@ -45,25 +45,36 @@ func (h *harness) prependClasses(t *testing.T, classes map[string][]byte) {
 
 func TestZooKeeperController(t *testing.T) {
 	tier.CI(t)
-	h := newCoreHarness(t, zooKeeperVersion)
-	h.compileTests(t, "rules", "zookeeper")
-	h.requirePass(t, "ZooKeeperTest")
+	forEachProfile(t, zooKeeperVersion, func(t *testing.T, b build) {
+		h := newCoreHarness(t, b)
+		h.compileTests(t, "rules", "zookeeper")
+		h.requirePass(t, h.testsIn(t, "zookeeper")...)
+	})
 }
 
 // TestLeader tests only one Kafka version, because the patch changes the leader in the same way in all versions.
 func TestLeader(t *testing.T) {
-	h := newCoreHarness(t, brokerVersion)
+	testLeader(t, minimal(brokerVersion))
+}
+
+func TestLeaderOnTheFullProfile(t *testing.T) {
+	tier.CI(t)
+	testLeader(t, full(brokerVersion))
+}
+
+func testLeader(t *testing.T, b build) {
+	h := newCoreHarness(t, b)
 	h.compileTests(t, "rules", "controller", "partition")
-	h.requirePass(t, "PartitionTest", "WriteGateTest", "FencingTest", "IsolationTest", "NodeTest",
-		"HoldRulesTest", "HoldTest", "HoldCoordinatorTest", "LineageTest")
+	h.requirePass(t, h.testsIn(t, "partition")...)
 }
 
 // compileInputs returns the compiler inputs and patch plan of a Kafka version.
-func compileInputs(t testing.TB, version string) (*harness, compile.Inputs, *patch.Plan) {
+func compileInputs(t testing.TB, b build) (*harness, compile.Inputs, *patch.Plan) {
 	t.Helper()
 	jdk := maventest.JDK(t)
-	plan, sources := planOf(t, version)
-	h := &harness{version: version, jdk: jdk, dir: t.TempDir()}
+	version := b.version
+	plan, sources := planOf(t, b)
+	h := &harness{build: b, jdk: jdk, dir: t.TempDir()}
 	in := compile.Inputs{
 		Target:        plan.Target,
 		Tree:          plan.Tree,

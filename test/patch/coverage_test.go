@@ -23,7 +23,7 @@ func TestEveryPartitionChangeGetsTheObservers(t *testing.T) {
 	tier.CI(t)
 	for version := range maventest.Lock(t).Releases {
 		t.Run(version, func(t *testing.T) {
-			plan, sources := planOf(t, version)
+			plan, sources := planOf(t, minimal(version))
 			sites := 0
 			require.NoError(t, fs.WalkDir(sources, ".", func(name string, _ fs.DirEntry, err error) error {
 				if ext := path.Ext(name); err != nil || ext != ".java" && ext != ".scala" {
@@ -73,6 +73,24 @@ var upstreamTests = map[string]string{
 	"ReplicaManager.scala":         `ReplicaManager\w*|ReplicaAlterLogDirsThread`,
 	"TransactionCoordinator.scala": `TransactionCoordinator`,
 	"ZkAdminManager.scala":         `ZkAdminManager|CreateTopicsRequest`,
+
+	channelManager: `\w+ToControllerRequestThread`,
+}
+
+// Kafka 3.7 renamed this file. No older version has pinned test jars.
+const (
+	channelManager    = "NodeToControllerChannelManager.scala"
+	oldChannelManager = "BrokerToControllerChannelManager.scala"
+)
+
+// The tests of the renamed file cover the old one only if both get the same code.
+func TestARenamedFileHasTheSameHunks(t *testing.T) {
+	hunks := func(name string) string {
+		text, err := fs.ReadFile(observerpatch.Data(), "patches/core/"+name)
+		require.NoError(t, err)
+		return strings.ReplaceAll(string(text), strings.TrimSuffix(name, ".scala"), "")
+	}
+	assert.Equal(t, hunks(channelManager), hunks(oldChannelManager))
 }
 
 func TestEveryPatchedFileHasUpstreamTests(t *testing.T) {
@@ -83,7 +101,7 @@ func TestEveryPatchedFileHasUpstreamTests(t *testing.T) {
 		for _, version := range versions {
 			for _, f := range catalog.For(maventest.Target(t, version)) {
 				if f.New == nil {
-					names = append(names, path.Base(f.Path))
+					names = append(names, strings.Replace(path.Base(f.Path), oldChannelManager, channelManager, 1))
 				}
 			}
 		}

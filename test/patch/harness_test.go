@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/upstream/source"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/worktree"
 	"observer-patch/test/framework/golden"
@@ -38,11 +39,33 @@ const sharedCases = "../../internal/cluster/kafka/testdata/observers.json"
 // sharedIDsFiles contains test cases for parsing observer.ids. The tests of the patch and of 'doctor' both use it.
 const sharedIDsFiles = "../../internal/deploy/host/testdata/ids-files.json"
 
-// harness runs Java tests against the patched classes of one Kafka version.
-type harness struct {
+// build is one profile of the patch on one Kafka version.
+type build struct {
 	version string
-	jdk     toolchain.JDK
-	dir     string
+	profile versions.Profile
+}
+
+func minimal(version string) build { return build{version, versions.Minimal} }
+
+func full(version string) build { return build{version, versions.Full} }
+
+func (b build) target(t testing.TB) versions.Target {
+	target := maventest.Target(t, b.version)
+	target.Profile = b.profile
+	return target
+}
+
+// forEachProfile runs a subtest for each profile.
+func forEachProfile(t *testing.T, version string, test func(*testing.T, build)) {
+	t.Run("minimal", func(t *testing.T) { test(t, minimal(version)) })
+	t.Run("full", func(t *testing.T) { test(t, full(version)) })
+}
+
+// harness runs Java tests against the patched classes of one build.
+type harness struct {
+	build
+	jdk toolchain.JDK
+	dir string
 	// classPath begins with the patched classes.
 	classPath []string
 	// env and jvm are extra environment variables and JVM options.
@@ -52,10 +75,11 @@ type harness struct {
 
 // newMetadataHarness compiles the patched metadata module with warnings as errors. It omits the hook named by
 // without, if any.
-func newMetadataHarness(t testing.TB, version, without string) *harness {
+func newMetadataHarness(t testing.TB, b build, without string) *harness {
 	t.Helper()
+	version := b.version
 	jdk := maventest.JDK(t)
-	h := &harness{version: version, jdk: jdk, dir: t.TempDir(), env: []string{"KAFKA_OBSERVER_BROKER_IDS=77"}}
+	h := &harness{build: b, jdk: jdk, dir: t.TempDir(), env: []string{"KAFKA_OBSERVER_BROKER_IDS=77"}}
 	for _, a := range maventest.Resolve(t.Context(), t, version, "classpath/2.13", nil) {
 		h.classPath = append(h.classPath, a.Path)
 	}
@@ -69,7 +93,7 @@ func newMetadataHarness(t testing.TB, version, without string) *harness {
 		}
 	}
 
-	plan, _ := planOf(t, version)
+	plan, _ := planOf(t, b)
 	if without != "" {
 		plan.Tree.Files = mutant{hook: without}.apply(t, plan)
 	}
@@ -90,13 +114,13 @@ func newMetadataHarness(t testing.TB, version, without string) *harness {
 }
 
 // planOf returns the patch plan for the first controller mode of a Kafka version, and the upstream sources.
-func planOf(t testing.TB, version string) (*patch.Plan, fs.FS) {
+func planOf(t testing.TB, b build) (*patch.Plan, fs.FS) {
 	t.Helper()
-	sources, err := source.Maven(maventest.Resolve(t.Context(), t, version, "source", nil))
+	sources, err := source.Maven(maventest.Resolve(t.Context(), t, b.version, "source", nil))
 	require.NoError(t, err)
 	catalog, err := anchor.ReadCatalog(observerpatch.Data())
 	require.NoError(t, err)
-	plan, err := patch.NewPlan(sources.FS, catalog, maventest.Target(t, version))
+	plan, err := patch.NewPlan(sources.FS, catalog, b.target(t))
 	require.NoError(t, err)
 	require.NoError(t, plan.Err())
 	return plan, sources.FS
@@ -147,11 +171,28 @@ func (h *harness) compileTests(t testing.TB, directories ...string) {
 	t.Helper()
 	var files []string
 	for _, dir := range directories {
-		files = append(files, javaFiles(t, dir)...)
+		files = append(files, h.sources(t, dir)...)
 	}
 	tests := filepath.Join(h.dir, "tests")
 	h.javac(t, tests, files)
 	h.classPath = append([]string{tests}, h.classPath...)
+}
+
+// sources returns the files in testdata/java/DIR, which both profiles share, and those in testdata/java/PROFILE/DIR.
+func (h *harness) sources(t testing.TB, dir string) []string {
+	t.Helper()
+	own := filepath.Join("testdata/java", string(h.profile), dir) + "/"
+	return append(javaFiles(t, dir), lo.Filter(javaFiles(t, "."), func(name string, _ int) bool {
+		return strings.HasPrefix(name, own)
+	})...)
+}
+
+// testsIn returns the simple names of the test classes among [harness.sources].
+func (h *harness) testsIn(t testing.TB, dir string) []string {
+	t.Helper()
+	return lo.FilterMap(h.sources(t, dir), func(name string, _ int) (string, bool) {
+		return strings.TrimSuffix(filepath.Base(name), ".java"), strings.HasSuffix(name, "Test.java")
+	})
 }
 
 // javaFiles returns the source files below a directory of testdata/java.

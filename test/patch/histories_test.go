@@ -15,7 +15,7 @@ import (
 
 var (
 	seed  = flag.Int("seed", 1, "seed of the first random history")
-	count = flag.Int("histories", 100_000, "number of random histories for each Kafka version in TestControllerVariants")
+	count = flag.Int("histories", 100_000, "number of random histories for each build in TestControllerVariants")
 )
 
 // shortRun is the number of random histories in 'make test'. A history is a sequence of failures and requests that a
@@ -27,7 +27,7 @@ const shortRun = 4_000
 func (h *harness) compileHistories(t testing.TB) {
 	t.Helper()
 	classes := filepath.Join(h.dir, "histories")
-	h.javac(t, classes, javaFiles(t, "histories"))
+	h.javac(t, classes, h.sources(t, "histories"))
 	h.classPath = append([]string{classes}, h.classPath...)
 }
 
@@ -42,7 +42,7 @@ type historiesResult struct {
 // runHistories runs the simulator, and logs the shortest history for each finding.
 func (h *harness) runHistories(t *testing.T, args ...string) historiesResult {
 	t.Helper()
-	java := []string{"-XX:+UseSerialGC", "-cp", h.path()}
+	java := []string{"-XX:+UseSerialGC", "-Dobserver.profile=" + string(h.profile), "-cp", h.path()}
 	java = append(java, h.jvm...)
 	cmd := exec.CommandContext(t.Context(), h.jdk.Tool("java"), slices.Concat(java, []string{"histories.Main"}, args)...)
 	cmd.Env = []string{"KAFKA_OBSERVER_IDS_FILE=" + filepath.Join(h.dir, "observer.ids")} // no such file

@@ -65,7 +65,7 @@ func inputFile(t testing.TB, name string) string {
 }
 
 // junit runs test classes in a new JVM without an observer ids file. Unqualified names are our classes; Class#method
-// selects one test.
+// selects one test. A test that is tagged with the name of a profile runs only on that profile.
 func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 	t.Helper()
 	reports := t.TempDir()
@@ -73,6 +73,7 @@ func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 		"-XX:+UseSerialGC",
 		"-XX:TieredStopAtLevel=1",
 		"-Dkafka.version=" + h.version,
+		"-Dobserver.profile=" + string(h.profile),
 		"-Dobserver.cases=" + inputFile(t, sharedCases),
 		"-Dobserver.files=" + inputFile(t, sharedIDsFiles),
 		fmt.Sprint("-Dobserver.generation=", versions.Generation),
@@ -84,6 +85,9 @@ func (h *harness) junit(t testing.TB, classes ...string) junitResult {
 		"--fail-if-no-tests",
 		"--reports-dir=" + reports,
 	})
+	for _, other := range lo.Without(versions.Profiles, h.profile) {
+		args = append(args, "--exclude-tag", string(other))
+	}
 	for _, class := range classes {
 		if name, _, _ := strings.Cut(class, "#"); !strings.Contains(name, ".") {
 			_, qualified := findTestClass(t, name)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"os"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -12,9 +13,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	observerpatch "observer-patch"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/golden"
 	"observer-patch/test/framework/maventest"
@@ -23,6 +24,7 @@ import (
 // mutant is a deliberate defect in one hook (a named change that the patch makes to Kafka), which a test must detect.
 // By default, the defect is that the hook is omitted.
 type mutant struct {
+	// hook is the name of a hook, or of a class that the patch adds.
 	hook string
 	// test is the Java test that must fail, as Class#method, or as Class#method(qualified types) if it has parameters.
 	test string
@@ -31,13 +33,129 @@ type mutant struct {
 	from, to string
 }
 
-// mutants lists the mutants for each Kafka version. 'make mutation' runs them.
-var mutants = map[string][]mutant{
-	zooKeeperVersion: {
+// mutants lists the mutants for each build. A hook that is the same in both profiles is mutated only in the minimal
+// one. 'make mutation' runs them.
+var mutants = map[build][]mutant{
+	minimal(brokerVersion): {
+		{
+			hook: "gauges",
+			test: "PartitionTest#gaugesReportTheObservers",
+			from: "partition.isCaughtUpObserver(id)",
+			to:   "partition.isObserver(id)",
+		},
+		{hook: "isr-check", test: "ProposalTest#anObserverIsRejectedUntilTheFilesAgree"},
+		{hook: "isr-check-min-isr", test: "PartitionTest#aProposalIncludesTheMinIsrOfTheLeader"},
+		{hook: "isr-backoff", test: "PartitionTest#aRejectedFollowerIsProposedAgainAfterAtMostFiveSeconds"},
+		{hook: "reassignment-add", test: "ControllerTest#anAddedObserverDoesNotPassThroughTheIsr"},
+		{hook: "elr-index", test: "ElrTest#aFormerMemberOfAClearedElrRegistersAfterTheTopicIsDeleted"},
+		{hook: "elr-deleted-topic", test: "ImageTest#theElrIsClearedAfterATopicWasCreatedAndDeleted"},
+		{
+			hook: "lag",
+			test: "PartitionTest#lagIsMeasuredInRecordsAndTime",
+			from: "epochStartMs = currentTimeMs",
+			to:   "epochStartMs = 0L",
+		},
+		{
+			hook: "isr",
+			test: "PartitionTest#aReplicaThatIsAddedIsNoObserverYet",
+			from: "replicas.filter(assignment.isAddingReplica)",
+			to:   "Array.empty[Int]",
+		},
+		{hook: "isr-eviction", test: "PartitionTest#observersLeaveTheIsrWhenTheOthersAreEnough"},
+		{hook: "isr-prompt-eviction", test: "PartitionTest#aSurplusObserverLeavesAtItsNextFetch"},
+		{hook: "config-type", test: "NodeTest#observerConfigsHaveAType"},
+		{hook: "config-check", test: "ControllerTest#invalidConfigsAreRejected"},
+		{hook: "config", test: "NodeTest#theObserversAreKnownBeforeThePartitions"},
+		{
+			hook: "controller-config",
+			test: "RequestTest#fencing",
+			from: "this.observers = observers",
+			to:   "this.observers = ObserverReplicas.ofCluster()",
+		},
+		{hook: "leader-preferred", test: "ControllerTest#theFirstFullReplicaIsPreferred"},
+		{hook: "leader", test: "ElectionTest#everyElectionFollowsTheRules"},
+		{hook: "leader-unclean", test: "ElectionTest#everyElectionFollowsTheRules"},
+		{hook: "initial-isr", test: "ControllerTest#newPartitionsStartWithoutObserversInTheirIsr"},
+		{hook: "elr-assignment", test: "ReassignmentTest#whoLeavesTheAssignmentIsNoLongerEligible"},
+		{hook: "reassignment-cancel", test: "RequestTest#uncleanCancellation"},
+		{hook: "isr-admission", test: "PartitionTest#anObserverStaysOutOfTheIsr"},
+		{hook: "hw-wait", test: "PartitionTest#theHighWatermarkDoesNotWaitForAnObserver"},
+		{hook: "under-replicated", test: "PartitionTest#aCaughtUpObserverIsNotMissing"},
+		{hook: "delete-records", test: "PartitionTest#deletingRecordsDoesNotWaitForAnObserver"},
+		{hook: "isr-hold", test: "PartitionTest#aPromotedObserverStaysForAWhileAfterAFullReplicaHasReturned"},
+		{hook: "state", test: "PartitionTest#clientsLearnTheProfileAndTheFile"},
+		{
+			hook: "epoch-ends",
+			test: "TruncationTest#anObserverKeepsLostRecords" +
+				"(java.lang.String,java.lang.String,boolean,long,boolean)",
+			from: "= fetchedEpochs",
+			to:   "= Map.empty",
+		},
+		{
+			hook: "placer",
+			test: "PlacementTest#anObserverDoesNotReplaceABrokerThatIsShuttingDown",
+			from: "limit(replicationFactor)",
+			to:   "limit(0)",
+		},
+		{hook: "controller-switch", test: "ControllerSwitchTest#anUnansweredRequestGoesToTheNewControllerWithinASecond"},
+		{
+			hook: "controller-switch",
+			test: "ControllerSwitchTest#aThreadThatHasNeverConnectedSurvivesTheChange",
+			from: "scala.util.Try",
+			to:   "identity",
+		},
+
+		// The stand-ins.
+		{
+			hook: "config-cache",
+			test: "NodeTest#theControllerIgnoresAnImageThatLagsBehind",
+			from: "new ObserverReplicas(new ObserverConfig(configurationControl.clusterConfig()))",
+			to:   "ObserverReplicas.ofCluster()",
+		},
+		{
+			hook: "placement",
+			test: "PlacementTest#observersOnlyFillUp",
+			from: "? listed : chosen",
+			to:   "? chosen : chosen",
+		},
+		{hook: "placement", test: "PlacementTest#topicsAreSpreadOverTheObservers", from: "shuffle", to: "reverse"},
+		{
+			hook: "isr-rules",
+			test: "PartitionTest#anObserverThatLeadsAsksForAnotherLeader",
+			from: "localBrokerId",
+			to:   "-1",
+		},
+		{
+			hook: "succession",
+			test: "TruncationTest#aPromotedReplicaKeepsRefusingUntilItsLogChanges",
+			from: " || refusal.isDefined",
+			to:   "",
+		},
+		{hook: "truncation-guard", test: "TruncationTest#aStopIsReportedUntilTheNextLeaderEpoch"},
+		{hook: "state-registry", test: "TruncationTest#aStopIsReportedUntilTheNextLeaderEpoch"},
+		{
+			hook: "ObserverConfig",
+			test: "ConfigTest#aStoredInvalidValueKeepsTheLastValidOne",
+			from: "current.brokerIds",
+			to:   "null",
+		},
+		{
+			hook: "ObserverReplicas",
+			test: "PartitionTest#anObserverStaysOutOfTheIsr",
+			from: "config == ObserverConfig.current && ",
+			to:   "",
+		},
+		{
+			hook: "ObserverState",
+			test: "TruncationTest#aStopIsReportedUntilTheNextLeaderEpoch",
+			from: "stoppedReplicas.accept(entries);",
+			to:   "",
+		},
+	},
+	minimal(zooKeeperVersion): {
 		{hook: "zk-config", test: "ZooKeeperTest#clusterDefaultsSelectTheObservers"},
 		{hook: "zk-config-check", test: "ZooKeeperTest#invalidConfigsAreRejected"},
 		{hook: "zk-handover", test: "ZooKeeperTest#anObserverHandsOverLeadership"},
-		{hook: "zk-hold-config", test: "ZooKeeperTest#clusterDefaultsSetAndEndAHold"},
 		{hook: "zk-initial-isr", test: "ZooKeeperTest#theInitialIsrExcludesObservers"},
 		{
 			hook: "zk-leader",
@@ -48,53 +166,39 @@ var mutants = map[string][]mutant{
 		{hook: "zk-leader-preferred", test: "ZooKeeperTest#theFirstFullReplicaIsPreferred"},
 		{hook: "zk-leader-unclean", test: "ZooKeeperTest#uncleanElectionsSkipObservers"},
 		{hook: "zk-notify", test: "ZooKeeperTest#observersLearnOfNewPartitions"},
-		{hook: "zk-placement", test: "ZooKeeperTest#placementAvoidsObserverBrokers"},
+		{hook: "zk-placement", test: "ZooKeeperTest#anAddedPartitionGetsAtLeastAsManyFullReplicasAsTheFirst"},
 		{hook: "zk-reassignment", test: "ZooKeeperTest#reassignmentsWaitOnlyForObserversThatReplaceAReplica"},
 		{hook: "zk-reassignment-add", test: "ZooKeeperTest#anAddedObserverIsOnlineAtOnce"},
 		{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"},
 	},
-	brokerVersion: {
-		{hook: "read-replica", test: "PartitionTest#consumersMayFetchFromACaughtUpObserver"},
-		{hook: "throttle", test: "PartitionTest#onlyALaggingObserverIsThrottled"},
-		{
-			hook: "gauges",
-			test: "PartitionTest#gaugesReportTheObservers",
-			from: "partition.isCaughtUpObserver(id)",
-			to:   "partition.isObserver(id)",
-		},
-		{hook: "truncation-guard", test: "PartitionTest#anObserverSavesAndKeepsCommittedRecords"},
+	minimal("4.3.1"): {{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"}},
+	full(brokerVersion): {
+		{hook: "read-replica", test: "FullPartitionTest#consumersMayFetchFromACaughtUpObserver"},
+		{hook: "throttle", test: "FullPartitionTest#onlyALaggingObserverIsThrottled"},
+		{hook: "truncation-guard", test: "FullPartitionTest#anObserverSavesAndKeepsCommittedRecords"},
 		{
 			hook: "salvage",
-			test: "PartitionTest#aFormerObserverSavesCommittedRecordsAndTruncates",
+			test: "FullPartitionTest#aFormerObserverSavesCommittedRecordsAndTruncates",
 			from: "segments, from, cut",
 			to:   "segments, Long.MaxValue, cut",
 		},
 		{
 			hook: "salvage-wait",
-			test: "PartitionTest#aTruncationWaitsForTheCopiesWithoutBlockingTheFetcher",
+			test: "FullPartitionTest#aTruncationWaitsForTheCopiesWithoutBlockingTheFetcher",
 			from: "!isReadyToTruncate(topicPartition, truncationState)",
 			to:   "truncationState.offset < 0",
 		},
 		{
 			hook: "succession",
-			test: "PartitionTest#aLeaderAfterAnOutageMayHaveLostTheTail",
+			test: "FullPartitionTest#aLeaderAfterAnOutageMayHaveLostTheTail",
 			from: "leaderReplicaIdOpt.exists(_ >= 0)",
 			to:   "true",
 		},
 		{
 			hook: "read-stopped",
-			test: "PartitionTest#anObserverThatIsCutOffSendsConsumersBack",
+			test: "FullPartitionTest#anObserverThatIsCutOffSendsConsumersBack",
 			from: "time.hiResClockMs - leaderAnsweredMs > replicaLagTimeMaxMs",
 			to:   "false",
-		},
-		{hook: "isr-check", test: "ProposalTest#anObserverIsRejectedUntilTheFilesAgree"},
-		{hook: "isr-check-min-isr", test: "PartitionTest#aProposalIncludesTheMinIsrOfTheLeader"},
-		{hook: "isr-backoff", test: "PartitionTest#aRejectedFollowerIsProposedAgainAfterAtMostFiveSeconds"},
-		{
-			hook: "isr-hold",
-			test: "PartitionTest#aPromotedObserverStaysForAWhileAfterAFullReplicaHasReturned",
-			from: "observerIsr.onJoin(observerRoles, newInSyncReplicaId)",
-			to:   "",
 		},
 		{
 			hook: "write-gate",
@@ -102,14 +206,14 @@ var mutants = map[string][]mutant{
 			from: "requiredAcks == -1",
 			to:   "false",
 		},
-		{hook: "write-gate-state", test: "PartitionTest#clientsLearnOfRefusedWrites"},
+		{hook: "write-gate-state", test: "FullPartitionTest#clientsLearnOfRefusedWrites"},
 		{
 			hook: "failover-offset",
-			test: "PartitionTest#aLeaderKnowsWhereAnExpiredEpochWasCut",
+			test: "FullPartitionTest#aLeaderKnowsWhereAnExpiredEpochWasCut",
 			from: "lostFrom(fetchEpoch) < fetchOffset",
 			to:   "lostFrom(fetchEpoch) < 0",
 		},
-		{hook: "restore-epochs", test: "PartitionTest#aLogGetsItsEpochsBackFromItsBatches"},
+		{hook: "restore-epochs", test: "FullPartitionTest#aLogGetsItsEpochsBackFromItsBatches"},
 		{
 			hook: "lineage",
 			test: "LineageTest#anUncleanElectionStartsANewLineage",
@@ -120,7 +224,7 @@ var mutants = map[string][]mutant{
 		{hook: "lineage-report", test: "LineageTest#aCleanElectionContinuesTheLineage"},
 		{hook: "lineage-session", test: "LineageTest#anUnansweredSessionEndsTheLineage"},
 		{hook: "lineage-truncate", test: "LineageTest#aTruncationEndsTheLineage"},
-		{hook: "guard-state", test: "PartitionTest#clientsLearnOfSavedRecords"},
+		{hook: "guard-state", test: "FullPartitionTest#clientsLearnOfSavedRecords"},
 		{hook: "write-gate-fetch", test: "WriteGateTest#anObserverThatIsOneFetchBehindIsWithinTheBound"},
 		{hook: "write-gate-epoch", test: "WriteGateTest#aMissedElectionNeedsNewEvidenceOfTheLag"},
 		{
@@ -138,13 +242,13 @@ var mutants = map[string][]mutant{
 		{hook: "lease-pending", test: "WriteGateTest#aWriteThatWaitsFailsWhenTheLeaseExpires"},
 		{
 			hook: "divergence",
-			test: "PartitionTest#anObserverWaitsUntilItKnowsWhereTheLogsDiverge",
+			test: "FullPartitionTest#anObserverWaitsUntilItKnowsWhereTheLogsDiverge",
 			from: "divergingEndOffsets --= postponed",
 			to:   "",
 		},
 		{
 			hook: "release",
-			test: "PartitionTest#aReleaseAppliesOnlyToTheLossThatItNames",
+			test: "FullPartitionTest#aReleaseAppliesOnlyToTheLossThatItNames",
 			from: "isReleased &&",
 			to:   "",
 		},
@@ -173,7 +277,7 @@ var mutants = map[string][]mutant{
 		{hook: "isolation-metadata", test: "IsolationTest#anIsolatedBrokerNamesNoLeaderOfATopicWithALease"},
 		{hook: "isolation-read", test: "IsolationTest#consumersLeaveButFollowersMayStillFetch"},
 		{hook: "hold", test: "HoldTest#aHeldProducerCannotCommit"},
-		{hook: "hold-config", test: "NodeTest#aHoldBeginsWithTheImageThatContainsIt"},
+		{hook: "hold-config", test: "FullNodeTest#aHoldBeginsWithTheImageThatContainsIt"},
 		{
 			hook: "hold-fence",
 			test: "HoldCoordinatorTest#fencingAnIdleProducerUsesUpItsEpochs",
@@ -189,55 +293,32 @@ var mutants = map[string][]mutant{
 			test: "HoldCoordinatorTest#aHeldTransactionTimesOutInTheLastEpoch" +
 				"(org.apache.kafka.server.common.TransactionVersion)",
 		},
-		{hook: "lease-clock", test: "NodeTest#metadataRenewsTheLeaseFromWhenItWasWritten"},
-		{hook: "state", test: "PartitionTest#clientsLearnOfRefusedWrites"},
-		{hook: "config-describe", test: "NodeTest#describingConfigsCopiesTheOverridesOnlyOnce"},
+		{hook: "lease-clock", test: "FullNodeTest#metadataRenewsTheLeaseFromWhenItWasWritten"},
+		{hook: "config-describe", test: "FullNodeTest#describingConfigsCopiesTheOverridesOnlyOnce"},
 		{
 			hook: "config-cache",
 			test: "ControllerTest#aControllerTakesTheListFromItsLog",
 			from: "observerConfig.set(Optional.empty())",
 			to:   "observerConfig.get()",
 		},
-		{hook: "reassignment-add", test: "ControllerTest#anAddedObserverDoesNotPassThroughTheIsr"},
-		{hook: "elr-index", test: "ElrTest#aFormerMemberOfAClearedElrRegistersAfterTheTopicIsDeleted"},
-		{hook: "elr-deleted-topic", test: "ImageTest#theElrIsClearedAfterATopicWasCreatedAndDeleted"},
+		{hook: "config-static", test: "FullNodeTest#staticObserverConfigsCauseAWarning"},
 		{
-			hook: "lag",
-			test: "PartitionTest#lagIsMeasuredInRecordsAndTime",
-			from: "epochStartMs = currentTimeMs",
-			to:   "epochStartMs = 0L",
+			hook: "placement",
+			test: "PlacementTest#observersComeLast",
+			from: "placement.isLeftToKafka()",
+			to:   "true",
 		},
 		{
-			hook: "isr",
-			test: "PartitionTest#aReplicaThatIsAddedIsNoObserverYet",
-			from: "replicas.filter(assignment.isAddingReplica)",
-			to:   "Array.empty[Int]",
+			hook: "isr-rules",
+			test: "FullPartitionTest#promotionRestoresTheRackThatTheIsrHasLost",
+			from: "ObserverPromotion(",
+			to:   "ObserverIsr(",
 		},
-		{hook: "isr-eviction", test: "PartitionTest#observersLeaveTheIsrWhenTheOthersAreEnough"},
-		{hook: "isr-prompt-eviction", test: "PartitionTest#aSurplusObserverLeavesAtItsNextFetch"},
-		{hook: "config-type", test: "NodeTest#observerConfigsHaveAType"},
-		{hook: "config-static", test: "NodeTest#staticObserverConfigsCauseAWarning"},
-		{hook: "config-check", test: "ControllerTest#invalidConfigsAreRejected"},
-		{hook: "config", test: "NodeTest#theObserversAreKnownBeforeThePartitions"},
-		{
-			hook: "controller-config",
-			test: "OverrideTest#fencing",
-			from: "this.observers = observers",
-			to:   "this.observers = ObserverReplicas.NONE",
-		},
-		{hook: "leader-preferred", test: "ControllerTest#theFirstFullReplicaIsPreferred"},
-		{hook: "leader", test: "ElectionTest#everyElectionFollowsTheRules"},
-		{hook: "leader-unclean", test: "ElectionTest#everyElectionFollowsTheRules"},
-		{hook: "initial-isr", test: "ControllerTest#newPartitionsStartWithoutObserversInTheirIsr"},
-		{hook: "elr-assignment", test: "ReassignmentTest#whoLeavesTheAssignmentIsNoLongerEligible"},
-		{hook: "reassignment-cancel", test: "OverrideTest#uncleanCancellation"},
-		{hook: "placement", test: "PlacementTest#observersComeLast"},
-		{hook: "isr-admission", test: "PartitionTest#anObserverStaysOutOfTheIsr"},
-		{hook: "hw-wait", test: "PartitionTest#theHighWatermarkDoesNotWaitForAnObserver"},
-		{hook: "under-replicated", test: "PartitionTest#aCaughtUpObserverIsNotMissing"},
-		{hook: "delete-records", test: "PartitionTest#deletingRecordsDoesNotWaitForAnObserver"},
+		{hook: "state-registry", test: "PartitionTest#clientsLearnTheProfileAndTheFile"},
 	},
-	"4.3.1": {{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"}},
+	full(zooKeeperVersion): {
+		{hook: "zk-hold-config", test: "ZooKeeperHoldTest#clusterDefaultsSetAndEndAHold"},
+	},
 }
 
 // apply returns the files of plan with the defect, in the same order. It leaves plan unchanged.
@@ -255,32 +336,44 @@ func (m mutant) apply(t testing.TB, plan *patch.Plan) []patch.File {
 		}
 		matches[match.Path] = append(matches[match.Path], match)
 	}
-	require.Positive(t, changes, "mutant %+v changes nothing in %s", m, plan.Target)
 	files := slices.Clone(plan.Tree.Files)
 	for i, f := range files {
 		if f.Before != nil {
 			var err error
 			files[i].After, files[i].Edits, err = patch.Apply(f.Before, matches[f.Path])
 			require.NoError(t, err)
+		} else if className(f.Path) == m.hook {
+			changes += strings.Count(string(f.After), m.from)
+			files[i].After = []byte(strings.ReplaceAll(string(f.After), m.from, m.to))
 		}
 	}
+	require.Positive(t, changes, "mutant %+v changes nothing in %s", m, plan.Target)
 	return files
 }
 
-// on returns the key under which the mutant's result for a Kafka version is stored.
-func (m mutant) on(version string) evidence.Mutant {
-	return evidence.Mutant{Hook: m.hook, Release: version, From: m.from, To: m.to, Test: m.test}
+func className(file string) string { return strings.TrimSuffix(path.Base(file), ".java") }
+
+// mutatedBuilds returns the keys of mutants in a fixed order.
+func mutatedBuilds() []build {
+	return slices.SortedFunc(maps.Keys(mutants), func(a, b build) int {
+		return cmp.Or(cmp.Compare(a.version, b.version), cmp.Compare(a.profile, b.profile))
+	})
+}
+
+// on returns the key under which the mutant's result for a build is stored.
+func (m mutant) on(b build) evidence.Mutant {
+	return evidence.Mutant{Hook: m.hook, Release: b.version, Profile: b.profile, From: m.from, To: m.to, Test: m.test}
 }
 
 // everyMutant returns a result for each mutant, sorted by hook and Kafka version. A mutant that is missing from known
 // gets the outcome NotRun.
 func everyMutant(known []evidence.MutantResult) []evidence.MutantResult {
 	var results []evidence.MutantResult
-	for version, list := range mutants {
-		for _, m := range list {
-			result, found := lo.Find(known, func(r evidence.MutantResult) bool { return r.Mutant == m.on(version) })
+	for _, b := range mutatedBuilds() {
+		for _, m := range mutants[b] {
+			result, found := lo.Find(known, func(r evidence.MutantResult) bool { return r.Mutant == m.on(b) })
 			if !found {
-				result = evidence.MutantResult{Mutant: m.on(version), Outcome: evidence.NotRun}
+				result = evidence.MutantResult{Mutant: m.on(b), Outcome: evidence.NotRun}
 			}
 			results = append(results, result)
 		}
@@ -303,21 +396,45 @@ func TestStoredResultListsEveryMutant(t *testing.T) {
 	golden.Assert(t, evidence.SuitePath(evidenceDir, stored), string(text))
 }
 
-func TestEveryHookHasAMutant(t *testing.T) {
-	catalog, err := anchor.ReadCatalog(observerpatch.Data())
-	require.NoError(t, err)
-	uncovered := map[string]bool{}
-	for version := range maventest.Lock(t).Releases {
-		for _, f := range catalog.For(maventest.Target(t, version)) {
+// needMutants returns, by profile, the names that need a mutant on a Kafka version. For the minimal profile, those are
+// all hooks and stand-ins. For the full profile, they are the hooks with any other code.
+func needMutants(t *testing.T, catalog *anchor.Catalog, version string) map[versions.Profile][]string {
+	names := map[versions.Profile][]string{}
+	type hunk struct{ path, id, code string }
+	seen := map[hunk]bool{}
+	classes := map[string]string{}
+	for _, b := range []build{minimal(version), full(version)} {
+		target := b.target(t)
+		for _, f := range catalog.For(target) {
+			if standIn, found := classes[f.Path]; found && standIn != string(f.New) {
+				names[versions.Minimal] = append(names[versions.Minimal], className(f.Path))
+			}
+			classes[f.Path] = string(f.New)
+
 			for _, hook := range f.Hooks {
-				if hook.Place.Op != anchor.Import {
-					uncovered[hook.ID] = true
+				key := hunk{f.Path, hook.ID, hook.PlaceIn(target).Body}
+				if hook.Place.Op != anchor.Import && !seen[key] {
+					names[b.profile] = append(names[b.profile], hook.ID)
 				}
+				seen[key] = true
 			}
 		}
 	}
-	for version, list := range mutants {
-		plan, _ := planOf(t, version)
+	return names
+}
+
+func TestEveryHookHasAMutant(t *testing.T) {
+	catalog := readCatalog(t)
+	uncovered := map[string]bool{}
+	for version := range maventest.Lock(t).Releases {
+		for profile, names := range needMutants(t, catalog, version) {
+			for _, name := range names {
+				uncovered[string(profile)+"/"+name] = true
+			}
+		}
+	}
+	for b, list := range mutants {
+		plan, _ := planOf(t, b)
 		for _, m := range list {
 			m.apply(t, plan)
 			class, method, _ := strings.Cut(m.test, "#")
@@ -328,7 +445,7 @@ func TestEveryHookHasAMutant(t *testing.T) {
 			assert.Equal(t, 1, strings.Count(string(text), "void "+name+"("), "no test %s", m.test)
 			hasParameters := !strings.Contains(string(text), "void "+name+"()")
 			assert.Equal(t, hasParameters, listsTypes, "JUnit finds %s only with the types of its parameters", m.test)
-			delete(uncovered, m.hook)
+			delete(uncovered, string(b.profile)+"/"+m.hook)
 		}
 	}
 	assert.Empty(t, slices.Sorted(maps.Keys(uncovered)), "add a mutant for each hook, then run 'make update'")

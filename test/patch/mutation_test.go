@@ -27,18 +27,18 @@ func TestHookMutants(t *testing.T) {
 	t.Parallel()
 	results := openMutationResults(t)
 	results.store(t)
-	for _, version := range slices.Sorted(maps.Keys(mutants)) {
-		pending := lo.Reject(mutants[version], func(m mutant, _ int) bool { return results.killed(m.on(version)) })
-		t.Logf("%s: %d of %d mutants to run", version, len(pending), len(mutants[version]))
+	for _, b := range mutatedBuilds() {
+		pending := lo.Reject(mutants[b], func(m mutant, _ int) bool { return results.killed(m.on(b)) })
+		t.Logf("%s: %d of %d mutants to run", b, len(pending), len(mutants[b]))
 		if len(pending) == 0 {
 			continue
 		}
-		t.Run(version, func(t *testing.T) {
-			runner := newMutantRunner(t, version, pending)
+		t.Run(string(b.profile)+"/"+b.version, func(t *testing.T) {
+			runner := newMutantRunner(t, b, pending)
 			for _, m := range pending {
 				t.Run(m.hook, func(t *testing.T) {
 					outcome := evidence.Invalid // recorded if runner.run aborts the test
-					defer func() { results.record(t, m.on(version), outcome) }()
+					defer func() { results.record(t, m.on(b), outcome) }()
 					outcome = runner.run(t, m)
 					require.Equal(t, evidence.Killed, outcome, m.test)
 				})
@@ -47,7 +47,7 @@ func TestHookMutants(t *testing.T) {
 	}
 }
 
-// mutantRunner keeps the compilers for one Kafka version running, and recompiles only the files that a mutant changes.
+// mutantRunner keeps the compilers for one build running, and recompiles only the files that a mutant changes.
 type mutantRunner struct {
 	harness  *harness
 	inputs   compile.Inputs
@@ -57,8 +57,8 @@ type mutantRunner struct {
 }
 
 // newMutantRunner compiles the unmutated patch, and requires that the mutants' tests pass with it.
-func newMutantRunner(t *testing.T, version string, pending []mutant) *mutantRunner {
-	h, in, plan := compileInputs(t, version)
+func newMutantRunner(t *testing.T, b build, pending []mutant) *mutantRunner {
+	h, in, plan := compileInputs(t, b)
 	server, err := compile.Start(t.Context(), in.JDK, in.Scalac)
 	require.NoError(t, err)
 	t.Cleanup(func() { _, _ = server.Stop() })
@@ -66,7 +66,7 @@ func newMutantRunner(t *testing.T, version string, pending []mutant) *mutantRunn
 	r.baseline = r.compile(t, plan.Tree.Files)
 	h.prependClasses(t, r.baseline)
 	extra := map[string][]string{brokerVersion: {"controller", "partition"}, zooKeeperVersion: {"zookeeper"}}
-	h.compileTests(t, append(extra[version], "rules")...)
+	h.compileTests(t, append(extra[b.version], "rules")...)
 	var tests []string
 	for _, m := range pending {
 		tests = append(tests, m.test)
@@ -139,9 +139,9 @@ type mutationResults struct {
 func openMutationResults(t *testing.T) *mutationResults {
 	var stored evidence.Mutation
 	r := &mutationResults{commit: beginRecording(t, &stored)}
-	for _, version := range slices.Sorted(maps.Keys(mutants)) {
-		plan, _ := planOf(t, version)
-		r.Patches = append(r.Patches, testedPatch(t, version, plan))
+	for _, b := range mutatedBuilds() {
+		plan, _ := planOf(t, b)
+		r.Patches = append(r.Patches, testedPatch(t, b.version, plan))
 	}
 
 	forgetIfTestsChanged(t, &stored)

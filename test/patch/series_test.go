@@ -1,6 +1,8 @@
 package patch_test
 
 import (
+	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -24,7 +26,7 @@ func TestEveryPrefixOfTheSeriesCompiles(t *testing.T) {
 	for _, version := range []string{brokerVersion, zooKeeperVersion} {
 		for i, layer := range layers {
 			t.Run(version+"/"+layer.Name, func(t *testing.T) {
-				_, in, _ := compileInputs(t, version)
+				_, in, _ := compileInputs(t, full(version))
 				in.Tree = planWith(t, catalog.Prefix(i+1), in).Tree
 
 				_, err := compile.Direct{}.Compile(t.Context(), in)
@@ -32,6 +34,25 @@ func TestEveryPrefixOfTheSeriesCompiles(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The minimal profile must stay small enough to review. Blank lines, comments, imports and package lines do not count.
+func TestSizeOfTheMinimalProfile(t *testing.T) {
+	notCode := regexp.MustCompile(`^\s*($|import |package |//|/\*|\*)`)
+	plan, _ := planOf(t, minimal(brokerVersion))
+	diff, err := plan.Tree.Diff()
+	require.NoError(t, err)
+
+	count := 0
+	for line := range strings.Lines(string(diff)) {
+		text, isAdded := strings.CutPrefix(line, "+")
+		if isAdded && !strings.HasPrefix(line, "+++ ") && !notCode.MatchString(text) {
+			count++
+		}
+	}
+	t.Logf("%d lines of code", count)
+	require.Positive(t, count)
+	require.LessOrEqual(t, count, 550)
 }
 
 func readCatalog(t testing.TB) *anchor.Catalog {

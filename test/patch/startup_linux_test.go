@@ -17,7 +17,7 @@ import (
 // Each case needs its own JVM, because a node reads its environment and its first observer list only once.
 func TestObserverListAtStartup(t *testing.T) {
 	tier.Shard(t, "patch")
-	h := newCoreHarness(t, brokerVersion)
+	h := newCoreHarness(t, minimal(brokerVersion))
 	h.compileTests(t, "startup")
 	file := filepath.Join(t.TempDir(), "observer.ids")
 	node := func(ids string) *exec.Cmd {
@@ -40,7 +40,7 @@ func TestObserverListAtStartup(t *testing.T) {
 		require.NotRegexp(t, `WARN|ERROR|Exception`, string(out))
 	})
 
-	t.Run("a blocked read is logged", func(t *testing.T) {
+	t.Run("the path is logged before a read can block", func(t *testing.T) {
 		require.NoError(t, os.WriteFile(file, []byte("4"), 0o644))
 		leased, err := os.Open(file)
 		require.NoError(t, err)
@@ -53,17 +53,18 @@ func TestObserverListAtStartup(t *testing.T) {
 		out, err := cmd.StdoutPipe()
 		require.NoError(t, err)
 		require.NoError(t, cmd.Start())
-		hasWarned := false
+		hasLogged := false
 		last := ""
 		for lines := bufio.NewScanner(out); lines.Scan(); {
 			last = lines.Text()
-			if !hasWarned && strings.Contains(last, "WARN") && strings.Contains(last, file) {
-				hasWarned = true
-				require.NoError(t, leased.Close())
+			if !hasLogged && strings.Contains(last, file) {
+				hasLogged = true
+				_, err := unix.FcntlInt(leased.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+				require.NoError(t, err, "the lease has expired, so the node was blocked before it logged")
 			}
 		}
 		require.NoError(t, cmd.Wait())
-		require.True(t, hasWarned)
+		require.True(t, hasLogged)
 		require.Equal(t, "true", last, "the node must wait for the file")
 	})
 }

@@ -18,7 +18,7 @@ import (
 func TestDocumentedUpstreamDefects(t *testing.T) {
 	tier.Shard(t, "patch")
 	t.Parallel()
-	newest := newMetadataHarness(t, "4.3.1", "")
+	newest := newMetadataHarness(t, minimal("4.3.1"), "")
 	newest.compileHistories(t) // these classes work with all Kafka versions
 	for version := range maventest.Lock(t).Releases {
 		t.Run(version, func(t *testing.T) {
@@ -33,7 +33,7 @@ func TestDocumentedUpstreamDefects(t *testing.T) {
 func newStockHarness(t testing.TB, version string) *harness {
 	t.Helper()
 	jdk := maventest.JDK(t)
-	h := &harness{version: version, jdk: jdk, dir: t.TempDir()}
+	h := &harness{build: build{version: version}, jdk: jdk, dir: t.TempDir()}
 	for _, a := range maventest.Resolve(t.Context(), t, version, "classpath/2.13", nil) {
 		h.classPath = append(h.classPath, a.Path)
 	}
@@ -53,7 +53,7 @@ func TestUpstreamDefectsOnController(t *testing.T) {
 				h.classPath = append(h.classPath, a.Path)
 			}
 			// The fixture uses a class that the patch adds. The patch comes last, so it replaces none of Kafka's classes.
-			h.classPath = append(h.classPath, newMetadataHarness(t, version, "").classPath[0])
+			h.classPath = append(h.classPath, newMetadataHarness(t, minimal(version), "").classPath[0])
 
 			classes := filepath.Join(h.dir, "tests")
 			const dir = "testdata/java/%s/org/apache/kafka/controller/%s.java"

@@ -33,7 +33,7 @@ var fixedBy = map[string]string{
 // newFixesHarness returns a patched harness with the tests of fixedBy. It also returns the class path entries that
 // another harness needs to run those tests.
 func newFixesHarness(t *testing.T) (h *harness, tests []string) {
-	h = newMetadataHarness(t, "4.1.0", "")
+	h = newMetadataHarness(t, minimal("4.1.0"), "")
 	var files []string
 	for _, class := range []string{"Reflect", "ImageTest", "UpstreamFixesTest"} {
 		file, _ := findTestClass(t, class)
@@ -118,7 +118,7 @@ func testIndexFixIsIdempotent(t *testing.T, catalog *anchor.Catalog, patched *ha
 		fix     = "brokersToElrs.update(topic.id, partitionId, partition.elr, null);"
 		newLine = "\n                "
 	)
-	plan, sources := planOf(t, patched.version)
+	plan, sources := planOf(t, minimal(patched.version))
 	stock, err := fs.ReadFile(sources, manager)
 	require.NoError(t, err)
 	require.Equal(t, 1, strings.Count(string(stock), count))

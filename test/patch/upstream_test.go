@@ -17,7 +17,6 @@ import (
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/upstream/maven"
-	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
 	"observer-patch/test/framework/golden"
@@ -36,7 +35,7 @@ func TestUpstreamSuite(t *testing.T) {
 	var record evidence.UpstreamTests
 	commit := beginRecording(t, &record)
 	record = record.Reusable(lo.Map(record.Patches, func(p evidence.Patch, _ int) evidence.Patch {
-		plan, _ := planOf(t, p.Release)
+		plan, _ := planOf(t, full(p.Release))
 		return testedPatch(t, p.Release, plan)
 	}))
 
@@ -61,7 +60,7 @@ func TestUpstreamSuite(t *testing.T) {
 			continue
 		}
 		t.Run(version, func(t *testing.T) {
-			stock, in, plan := compileInputs(t, version)
+			stock, in, plan := compileInputs(t, full(version))
 			patched := withPatchedJars(t, *stock, in)
 			for _, module := range pending {
 				t.Run(module, func(t *testing.T) {
@@ -78,11 +77,7 @@ func TestUpstreamSuite(t *testing.T) {
 func TestUpstreamSuiteOnTheMinimalProfile(t *testing.T) {
 	tier.Shard(t, "upstream")
 	t.Parallel()
-	stock, in, _ := compileInputs(t, brokerVersion)
-	in.Target.Profile = versions.Minimal
-	plan := planWith(t, readCatalog(t), in)
-	in.Tree = plan.Tree
-
+	stock, in, plan := compileInputs(t, minimal(brokerVersion))
 	patched := withPatchedJars(t, *stock, in)
 	for _, module := range in.Modules() {
 		t.Run(module, func(t *testing.T) { runModule(t, *stock, patched, plan, module) })

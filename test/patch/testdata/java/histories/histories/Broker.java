@@ -80,7 +80,7 @@ final class Broker {
         this.partition = partition;
         Arrays.fill(followerEnd, UNKNOWN);
         if (!hooks.isEmpty()) {
-            patch = new PatchedReplica(this, settings, hooks);
+            patch = PatchedReplica.create(this, settings, hooks);
             patch.onPartitionState(true);
         }
     }
@@ -254,6 +254,6 @@ final class Broker {
         incarnation++;
         restarted = true;
         highWatermark = highWatermarkCheckpoint;
-        patch = patch == null ? null : new PatchedReplica(this, settings, hooks);
+        patch = patch == null ? null : PatchedReplica.create(this, settings, hooks);
     }
 }

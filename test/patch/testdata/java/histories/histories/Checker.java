@@ -250,6 +250,12 @@ final class Checker {
             throw new Violation(Rule.OBSERVER_CUT, "observer " + follower.id + " cut its log at " + end
                 + ", below its high watermark " + follower.highWatermark);
         }
+        if (!ReleasedController.IS_MINIMAL) {
+            checkSaved(follower, end);
+        }
+    }
+
+    private void checkSaved(Broker follower, int end) {
         boolean routine = !hadOutage && !settings.uncleanElection() && !missedMetadata.get(follower.id) && lossEpoch == 0;
         if (routine && !follower.savedRecords.isEmpty()) {
             throw new Violation(Rule.NEEDLESS_SAVE, "broker " + follower.id + " saved " + follower.savedRecords);
@@ -293,8 +299,10 @@ final class Checker {
 
     /** An observer stopped fetching instead of truncating its log to this offset. */
     void latched(Broker observer, int end) {
-        guarded.computeIfAbsent(observer.id, id -> new HashSet<>())
-            .addAll(observer.log.subList(end, observer.log.size()));
+        if (!ReleasedController.IS_MINIMAL) { // only saved files survive a reassignment, or a promotion and a restart
+            guarded.computeIfAbsent(observer.id, id -> new HashSet<>())
+                .addAll(observer.log.subList(end, observer.log.size()));
+        }
         if (lossEpoch == 0) {
             throw new Violation(Rule.NEEDLESS_LATCH, "observer " + observer.id + " stopped fetching, but no record was lost");
         }

@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.IntPredicate;
 import java.util.random.RandomGenerator;
+import java.util.stream.Collectors;
 
 import org.apache.kafka.controller.ReleasedController;
 import org.apache.kafka.controller.ReleasedController.TopicObservers;
@@ -75,6 +76,9 @@ final class ObserverConfig {
                 configs.put(scope + "lease.ms", oneOf(random, "-1", "1000", "2000"));
             }
         }
+        if (ReleasedController.IS_MINIMAL) {
+            configs.keySet().retainAll(List.of(DEFAULT + "broker.ids", DEFAULT + "promotion"));
+        }
         return new ObserverConfig(configs);
     }
 
@@ -82,12 +86,18 @@ final class ObserverConfig {
         return values[random.nextInt(values.length)];
     }
 
-    /** Returns this configuration with an override that makes the leader's rack the topic's only observers. */
+    /** Returns this configuration with the brokers in the leader's rack as the topic's only observers. */
     ObserverConfig switchOverFrom(int leader) {
         if (switchovers[leader] == null) {
             Map<String, String> next = new TreeMap<>(configs);
-            next.remove(OVERRIDE + "broker.ids");
-            next.put(OVERRIDE + "racks", RACKS.get(leader));
+            if (ReleasedController.IS_MINIMAL) {
+                next.put(DEFAULT + "broker.ids", RACKS.keySet().stream().sorted()
+                    .filter(id -> RACKS.get(id).equals(RACKS.get(leader)))
+                    .map(String::valueOf).collect(Collectors.joining(",")));
+            } else {
+                next.remove(OVERRIDE + "broker.ids");
+                next.put(OVERRIDE + "racks", RACKS.get(leader));
+            }
             switchovers[leader] = next.equals(configs) ? this : new ObserverConfig(next);
         }
         return switchovers[leader];
@@ -154,7 +164,7 @@ final class ObserverConfig {
     /** Reports whether an observer's rack has a full replica, but no member of an ISR that lacks full replicas. */
     boolean restoresRack(int observer, PartitionRegistration partition, int minIsr) {
         IntPredicate sameRack = id -> RACKS.get(id).equals(RACKS.get(observer));
-        return lacksFullReplicas(partition, minIsr)
+        return !ReleasedController.IS_MINIMAL && lacksFullReplicas(partition, minIsr)
             && Arrays.stream(partition.isr).noneMatch(sameRack)
             && Arrays.stream(partition.replicas).filter(sameRack)
                 .anyMatch(id -> !listed[id] && !Replicas.contains(partition.addingReplicas, id));

@@ -7,47 +7,52 @@ package histories;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Set;
+import java.util.function.BiFunction;
 
-import org.apache.kafka.common.TopicPartition;
-import org.apache.kafka.common.errors.NotEnoughReplicasException;
-import org.apache.kafka.common.errors.NotLeaderOrFollowerException;
-import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
-import org.apache.kafka.metadata.observer.ObserverTruncationGuard;
-import org.apache.kafka.metadata.observer.ObserverTruncationGuard.Truncation;
 import org.apache.kafka.metadata.observer.ObserverIsr;
-import org.apache.kafka.metadata.observer.ObserverLineage;
-import org.apache.kafka.metadata.observer.ObserverPromotion;
 import org.apache.kafka.metadata.observer.ObserverRoles;
-import org.apache.kafka.metadata.observer.ObserverWriteGate;
 
 /** The patch's own classes for the replica on one broker, called where the hunks call them. A restart replaces it. */
-final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Replica {
-    private final Broker broker;
-    private final Settings settings;
-    private final Set<LeaderHook> hooks;
-    private final ObserverPromotion isr;
-    private final ObserverWriteGate gate;
-    private final ObserverTruncationGuard follower = new ObserverTruncationGuard();
+abstract class PatchedReplica implements ObserverIsr.Leader {
+    final Broker broker;
+    final Settings settings;
+    final Set<LeaderHook> hooks;
+    private final ObserverIsr isr;
 
     private ObserverRoles roles;
     private PartitionRegistration rolesOf;
 
-    PatchedReplica(Broker broker, Settings settings, Set<LeaderHook> hooks) {
+    PatchedReplica(
+        Broker broker, Settings settings, Set<LeaderHook> hooks, BiFunction<Integer, ObserverIsr.Leader, ObserverIsr> rules
+    ) {
         this.broker = broker;
         this.settings = settings;
         this.hooks = hooks;
-        isr = new ObserverPromotion(broker.id, this, this::nowMs, Cluster.REPLICA_LAG_TIME_MAX_MS);
-        gate = new ObserverWriteGate(new TopicPartition(ObserverConfig.TOPIC, 0), broker.id, this);
+        isr = rules.apply(broker.id, this);
     }
 
-    @Override
-    public int leaderId() {
-        return broker.partition.leader;
+    /** Each profile has its own ProfileReplica. An unpatched release must not load that class. */
+    static PatchedReplica create(Broker broker, Settings settings, Set<LeaderHook> hooks) {
+        return new ProfileReplica(broker, settings, hooks);
     }
 
-    @Override
+    /** Applies the truncation guard. Returns whether the replica stops instead of truncating. */
+    abstract boolean guard(int end, int lastEpoch);
+
+    void onPartitionState(boolean newEpoch) { }
+
+    void onFetch(int replica, int offset) { }
+
+    boolean acceptsAcksAll() {
+        return true;
+    }
+
+    boolean mayCommit() {
+        return true;
+    }
+
     public ObserverRoles roles() {
         PartitionRegistration partition = broker.partition;
         if (roles == null || roles.topic != broker.observers.resolved.topic() || !Cluster.sameAssignment(rolesOf, partition)) {
@@ -56,37 +61,6 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Repl
             rolesOf = partition;
         }
         return roles;
-    }
-
-    void onPartitionState(boolean newEpoch) {
-        PartitionRegistration partition = broker.partition;
-        if (hooks.contains(LeaderHook.SUCCESSION)) {
-            follower.onPartitionState(partition.leaderEpoch, partition.leader >= 0,
-                partition.leaderRecoveryState == LeaderRecoveryState.RECOVERING, partition.leader == broker.id);
-        }
-        if (newEpoch) {
-            gate.onNewLeaderEpoch(follower.isCleanSuccession());
-        }
-    }
-
-    void onFetch(int replica, int offset) {
-        gate.onFetch(replica, offset);
-        gate.onFollowed(replica, nowMs());
-    }
-
-    boolean acceptsAcksAll() {
-        try {
-            if (hooks.contains(LeaderHook.WRITE_GATE)) {
-                gate.checkAppend(true);
-            }
-            return true;
-        } catch (NotEnoughReplicasException | NotLeaderOrFollowerException e) {
-            return false;
-        }
-    }
-
-    boolean mayCommit() {
-        return !hooks.contains(LeaderHook.LEASE) || !gate.isLeaseExpired();
     }
 
     boolean mayJoin(int replica) {
@@ -98,27 +72,17 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Repl
 
     void onJoin(int replica) {
         if (hooks.contains(LeaderHook.HOLD)) {
-            isr.onJoin(roles(), replica);
+            isr.onJoin(roles(), replica, nowMs() + Cluster.REPLICA_LAG_TIME_MAX_MS);
         }
     }
 
     /** Returns the ISR that the periodic check proposes, or null. */
     List<Integer> demotion() {
-        int[] surplus = isr.surplus(roles());
+        int[] surplus = isr.surplus(roles(), nowMs());
         if (!hooks.contains(LeaderHook.EVICTION) || surplus.length == 0 && !isr.shouldHandOver(roles())) {
             return null;
         }
         return Arrays.stream(broker.partition.isr).filter(id -> !Replicas.contains(surplus, id)).boxed().toList();
-    }
-
-    /** Applies the truncation guard. Returns whether the replica stops instead of truncating. */
-    boolean guard(int end, int lastEpoch) {
-        Truncation action = follower.onDivergence(roles(), broker.id, end < broker.highWatermark, lastEpoch,
-            settings.uncleanElection(), false, ObserverLineage.Verdict.UNKNOWN); // see LineageRulesTest
-        if (action != Truncation.DISCARD && hooks.contains(LeaderHook.SALVAGE)) {
-            broker.savedRecords.addAll(broker.log.subList(end, broker.log.size()));
-        }
-        return action == Truncation.SAVE_AND_STOP && hooks.contains(LeaderHook.LATCH);
     }
 
     @Override
@@ -141,23 +105,7 @@ final class PatchedReplica implements ObserverIsr.Leader, ObserverWriteGate.Repl
         return broker.isCaughtUp(replica);
     }
 
-    @Override
-    public long logEndOffset() {
-        return broker.log.size();
-    }
-
-    @Override
     public long nowMs() {
         return broker.cluster.nowMs;
-    }
-
-    @Override
-    public long metadataTimeMs() {
-        return broker.metadataTimeMs;
-    }
-
-    @Override
-    public org.apache.kafka.metadata.observer.ObserverConfig supersededConfig() {
-        return broker.superseded == null ? null : broker.superseded.resolved.config();
     }
 }

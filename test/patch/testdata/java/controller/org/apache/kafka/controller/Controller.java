@@ -189,6 +189,12 @@ final class Controller {
         replay(records);
     }
 
+    /** Like {@link #controlledShutdown}, but also removes the broker from those that get new replicas. */
+    void askToShutDown(int broker) throws ReflectiveOperationException {
+        controlledShutdown(broker);
+        ((ClusterControlManager) field("clusterControl")).heartbeatManager().maybeUpdateControlledShutdownOffset(broker, 1);
+    }
+
     /** Reads a config of the whole cluster from the log. */
     void set(String name, String value) {
         configs.replay(new ConfigRecord()

@@ -14,7 +14,10 @@ import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.metadata.Replicas;
+import org.apache.kafka.metadata.observer.ObserverConfig;
 
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -108,6 +111,7 @@ class ControllerTest {
     }
 
     @Test
+    @Tag("full")
     void theFirstObserverIsAwaitedIfWritesDependOnItsLag() throws Exception {
         Controller c = Controller.with(1, 2, 4, 5);
         c.set(IDS, "4,5");
@@ -158,7 +162,8 @@ class ControllerTest {
     void invalidConfigsAreRejected() throws Exception {
         Controller c = Controller.with(4);
         c.create("foo", Errors.NONE, 4);
-        Map.of("observer.broker.id", "4", "observer.topics", ".*", IDS, "four", "observer.topic.foo.rack", "a")
+        Map.of("observer.broker.id", "4", "observer.topics", ".*", IDS, "four", "observer.topic.foo.rack", "a",
+                "observer.promotion", "on")
             .forEach((key, value) -> {
                 assertEquals(Errors.INVALID_CONFIG, c.alter(DEFAULTS, key, value), key);
                 assertEquals(Errors.INVALID_CONFIG, c.replaceDefaults(Map.of(key, value)), key);
@@ -188,5 +193,19 @@ class ControllerTest {
         assertEquals(Errors.NONE, c.alter(DEFAULTS, IDS, null), "an explicit deletion");
         assertEquals(Errors.NONE, c.replaceDefaults(unrelated));
         assertEquals(unrelated, c.defaults());
+    }
+
+    @Test
+    void aStoredInvalidListKeepsTheOneThatTheNodeHasApplied() throws Exception {
+        Controller c = Controller.with(1, 4);
+        ObserverConfig.update(Map.of(IDS, "4"), Map.of());
+        c.set(IDS, "1;2");
+        c.create("foo", Errors.NONE, 4, 1);
+        assertEquals(List.of(1), c.isr("foo", 0));
+    }
+
+    @AfterEach
+    void forgetConfigs() {
+        ObserverConfig.update(Map.of(), Map.of());
     }
 }

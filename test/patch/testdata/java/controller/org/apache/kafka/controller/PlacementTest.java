@@ -15,6 +15,7 @@ import java.util.stream.IntStream;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.metadata.Replicas;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
@@ -31,11 +32,17 @@ class PlacementTest {
         new Row(4, List.of(4), List.of(), 3, 0),
         new Row(4, List.of(4), List.of(), 4, 1),
         new Row(4, List.of(4), List.of(), 1, 0),
-        new Row(6, List.of(4, 5), List.of(), 4, 1),
-        new Row(6, List.of(4, 5), List.of(), 5, 2),
+        new Row(4, List.of(4), List.of(), 2, 0),
+        new Row(5, List.of(4, 5), List.of(), 4, 1),
+        new Row(5, List.of(4, 5), List.of(), 5, 2),
+        new Row(5, List.of(4, 5), List.of(1), 4, 1),
+        new Row(5, List.of(4, 5), List.of(1, 2), 3, 0),
+        new Row(6, List.of(4, 5), List.of(), 4, 0),
+        new Row(6, List.of(4, 5), List.of(), 5, 1),
         new Row(6, List.of(4, 5), List.of(), 6, 2),
         new Row(3, List.of(2, 3), List.of(), 2, 1),
         new Row(3, List.of(2, 3), List.of(), 3, 2),
+        new Row(3, List.of(1, 2, 3), List.of(), 2, 2),
         new Row(4, List.of(4), List.of(1), 3, 0),
         new Row(4, List.of(4), List.of(4), 4, 1),
         new Row(5, List.of(4, 5), List.of(4), 5, 2),
@@ -62,11 +69,114 @@ class PlacementTest {
     }
 
     @Test
+    void observersOnlyFillUp() throws Exception {
+        for (Row row : TABLE) {
+            for (List<Integer> replicas : place(row)) {
+                assertEquals(row.replicationFactor(), Set.copyOf(replicas).size(), row + ": " + replicas);
+                long observers = replicas.stream().filter(row.listed()::contains).count();
+                assertEquals(row.observers(), observers, row + ": " + replicas);
+            }
+        }
+    }
+
+    @Test
+    void liveObserversComeFirst() throws Exception {
+        assertEquals(Set.of(Set.of(1, 2, 3, 5)), tails(place(new Row(5, List.of(4, 5), List.of(4), 4, 1)), 0));
+    }
+
+    @Test
+    void topicsAreSpreadOverTheObservers() throws Exception {
+        Controller c = Controller.inRacks("abcde");
+        c.set("observer.broker.ids", "4,5");
+        Set<Integer> used = new HashSet<>();
+        for (int i = 0; i < 64; i++) {
+            c.place("topic" + i, Errors.NONE, 1, 4);
+            used.addAll(Replicas.toList(c.partition("topic" + i, 0).replicas));
+        }
+        assertEquals(Set.of(1, 2, 3, 4, 5), used);
+    }
+
+    @Test
+    @Tag("full")
+    void listingAllBrokersChangesNothing() throws Exception {
+        assertEquals(place(new Row(3, List.of(), List.of(), 2, 0)), place(new Row(3, List.of(1, 2, 3), List.of(), 2, 0)));
+    }
+
+    @Test
+    void anObserverDoesNotReplaceABrokerThatIsShuttingDown() throws Exception {
+        Controller c = Controller.inRacks("abcde");
+        c.set("observer.broker.ids", "4,5");
+        c.create("three-full", Errors.NONE, 1, 2, 3, 4);
+        c.create("two-full", Errors.NONE, 1, 2, 4);
+        c.askToShutDown(1);
+
+        c.place("new", Errors.INVALID_REPLICATION_FACTOR, 1, 3);
+        assertEquals(Errors.INVALID_REPLICATION_FACTOR, c.grow("three-full", 2, List.of()));
+        assertEquals(Errors.NONE, c.grow("two-full", 2, List.of()));
+        assertEquals(Set.of(2, 3), Set.copyOf(c.isr("two-full", 1)));
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "kafka.version", matches = "4\\.3\\..*", disabledReason = "no cordons before 4.3")
+    void fullReplicasAvoidObserverBrokersWhateverIsCordoned() throws Exception {
+        Controller c = Controller.inRacks("abcdd");
+        c.set("observer.broker.ids", "4,5");
+        c.cordon(4);
+        assertEquals(Set.of(Set.of(1, 2, 3, 5)), tails(place(c, "one-left", 4), 0));
+        c.cordon(5);
+        assertEquals(Set.of(Set.of(1, 2, 3)), tails(place(c, "none-left", 3), 0));
+        c.place("too-wide", Errors.INVALID_REPLICATION_FACTOR, 1, 4);
+
+        c = Controller.inRacks("abdd");
+        c.set("observer.broker.ids", "3,4");
+        c.cordon(1);
+        c.place("one-full-left", Errors.INVALID_REPLICATION_FACTOR, 1, 2);
+        c.cordon(2);
+        c.place("only-observers-left", Errors.INVALID_REPLICATION_FACTOR, 1, 2);
+    }
+
+    /** Returns the number of full replicas of a partition that is added to one with two, and an observer. */
+    private static int fullReplicasOfAddedPartition() throws Exception {
+        Controller c = Controller.inRacks("abcd");
+        c.set("observer.broker.ids", "4");
+        c.create("foo", Errors.NONE, 1, 2, 4);
+        assertEquals(Errors.NONE, c.grow("foo", 2, List.of()));
+        return c.isr("foo", 1).size();
+    }
+
+    @Test
+    @Tag("minimal")
+    void anAddedPartitionGetsAnObserverOnlyToFillUp() throws Exception {
+        assertEquals(3, fullReplicasOfAddedPartition());
+    }
+
+    @Test
+    @Tag("full")
+    void anAddedPartitionGetsAsManyObserversAsTheFirst() throws Exception {
+        assertEquals(2, fullReplicasOfAddedPartition());
+    }
+
+    @Test
+    @Tag("minimal")
+    void withoutOthersThatAreAlivePlacementFails() throws Exception {
+        Controller c = Controller.inRacks("abc");
+        c.set("observer.broker.ids", "3");
+        c.fence(1, 2);
+        c.place("foo", Errors.INVALID_REPLICATION_FACTOR, 1, 2);
+    }
+
+    @Test
+    @Tag("full")
+    void withoutOthersThatAreAliveObserversAreBrokersLikeAll() throws Exception {
+        assertEquals(place(new Row(3, List.of(), List.of(1, 2), 2, 0)), place(new Row(3, List.of(3), List.of(1, 2), 2, 0)));
+    }
+
+    @Test
+    @Tag("full")
     void observersComeLast() throws Exception {
         for (Row row : TABLE) {
             Set<Integer> used = new HashSet<>();
             for (List<Integer> replicas : place(row)) {
-                assertEquals(row.replicationFactor(), Set.copyOf(replicas).size(), row + ": " + replicas);
                 int others = row.replicationFactor() - row.observers();
                 assertTrue(replicas.subList(0, others).stream().noneMatch(row.listed()::contains),
                     row + ": " + replicas);
@@ -79,20 +189,7 @@ class PlacementTest {
     }
 
     @Test
-    void withoutOthersThatAreAliveObserversAreBrokersLikeAll() throws Exception {
-        for (Row row : List.of(new Row(3, List.of(3), List.of(1, 2), 2, 0),
-            new Row(3, List.of(1, 2, 3), List.of(), 2, 0))) {
-            Row unlisted = new Row(row.brokers(), List.of(), row.fenced(), row.replicationFactor(), 0);
-            assertEquals(place(unlisted), place(row), row.toString());
-        }
-    }
-
-    @Test
-    void liveObserversComeFirst() throws Exception {
-        assertEquals(Set.of(Set.of(5)), tails(place(new Row(5, List.of(4, 5), List.of(4), 4, 1)), 3));
-    }
-
-    @Test
+    @Tag("full")
     void observersAreSpreadOverRacks() throws Exception {
         Controller c = Controller.inRacks("abcddee");
         c.set("observer.broker.ids", "4,5,6,7");
@@ -103,6 +200,7 @@ class PlacementTest {
     }
 
     @Test
+    @Tag("full")
     void theCountDecidesHowManyReplicasAreObservers() throws Exception {
         Controller c = Controller.inRacks("aaaabb");
         c.set("observer.broker.ids", "5,6");
@@ -117,6 +215,7 @@ class PlacementTest {
     }
 
     @Test
+    @Tag("full")
     void theCountLeavesTwoFullReplicas() throws Exception {
         Controller c = Controller.inRacks("aabb");
         c.set("observer.racks", "b");
@@ -130,22 +229,5 @@ class PlacementTest {
 
     private static Set<Set<Integer>> heads(List<List<Integer>> assignments, int length) {
         return assignments.stream().map(r -> Set.copyOf(r.subList(0, length))).collect(Collectors.toSet());
-    }
-
-    @Test
-    @EnabledIfSystemProperty(named = "kafka.version", matches = "4\\.3\\..*", disabledReason = "no cordons before 4.3")
-    void fullReplicasAvoidObserverBrokersWhateverIsCordoned() throws Exception {
-        Controller c = Controller.inRacks("abcdd");
-        c.set("observer.racks", "d");
-        c.cordon(4);
-        assertEquals(Set.of(Set.of(5)), tails(place(c, "one-left", 4), 3));
-        c.cordon(5);
-        assertEquals(Set.of(Set.of(1, 2, 3)), heads(place(c, "none-left", 3), 3));
-        c.place("too-wide", Errors.INVALID_REPLICATION_FACTOR, 1, 4);
-
-        c = Controller.inRacks("add");
-        c.set("observer.racks", "d");
-        c.cordon(1);
-        c.place("only-observers-left", Errors.INVALID_REPLICATION_FACTOR, 1, 2);
     }
 }

@@ -58,7 +58,7 @@ class ProposalTest {
 
         c.propose("foo", 1, 2);
         assertEquals(Errors.INELIGIBLE_REPLICA, c.propose("foo", 1, 2, 4), "the ISR is large enough");
-        c.set("observer.topic.foo.promotion", "under-replicated");
+        c.set("observer.promotion", "under-replicated");
         assertEquals(Errors.NONE, c.propose("foo", 1, 2, 4));
     }
 

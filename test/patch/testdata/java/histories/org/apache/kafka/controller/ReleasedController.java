@@ -48,6 +48,9 @@ public final class ReleasedController {
     public static final boolean IS_PATCHED =
         ReleasedController.class.getResource("/" + OBSERVERS.replace('.', '/') + ".class") != null;
 
+    /** Whether that is the minimal profile, which knows no racks or overrides, and saves no records. */
+    public static final boolean IS_MINIMAL = "minimal".equals(System.getProperty("observer.profile"));
+
     /** Whether eligible leader replicas can be turned on in production. */
     public static final boolean HAS_ELR = Boolean.TRUE.equals(
         call(find(MetadataVersion.class, "isElrSupported"), METADATA_VERSION));
@@ -65,6 +68,9 @@ public final class ReleasedController {
 
     /** The patch's ObserverReplicas of one topic. An unpatched release never loads this class. */
     public static final class TopicObservers {
+        private static final ObserverReplicas EMPTY_LIST =
+            new TopicObservers(Map.of("observer.broker.ids", ""), Map.of(), "").topic;
+
         private final ObserverConfig config;
         private final ObserverReplicas topic;
 
@@ -74,8 +80,8 @@ public final class ReleasedController {
             racks.forEach((id, rack) ->
                 brokers.put(id, BrokerRegistration.fromRecord(
                     new RegisterBrokerRecord().setBrokerId(id).setRack(rack).setFenced(false))));
-            config = new ObserverConfig(configs, brokers);
-            topic = config.forTopic(name);
+            config = Profile.parse(configs, brokers);
+            topic = Profile.resolve(config, name);
         }
 
         public ObserverConfig config() {
@@ -88,9 +94,7 @@ public final class ReleasedController {
 
         /** Passes an unset list as an empty one, so that histories need not avoid upstream's ELR defect. */
         public void passTo(PartitionChangeBuilder builder) {
-            if (topic.isConfigured()) {
-                builder.setObservers(topic);
-            }
+            builder.setObservers(topic.isConfigured() ? topic : EMPTY_LIST);
         }
 
         public List<Integer> addedAtOnce(List<Integer> replicas, List<Integer> adding, List<Integer> removing) {

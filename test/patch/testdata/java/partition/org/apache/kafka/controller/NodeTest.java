@@ -15,12 +15,8 @@ import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.atomic.AtomicReference;
 
-import kafka.log.LogManager;
 import kafka.server.ConfigHelper;
-import kafka.server.DynamicBrokerConfig;
 import kafka.server.KafkaConfig;
-import kafka.server.ReplicaManager;
-import kafka.server.builders.ReplicaManagerBuilder;
 
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfigsResource;
@@ -28,22 +24,20 @@ import org.apache.kafka.common.metadata.ConfigRecord;
 import org.apache.kafka.common.metadata.FeatureLevelRecord;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.utils.LogCaptureAppender;
-import org.apache.kafka.common.utils.MockTime;
 import org.apache.kafka.image.MetadataDelta;
 import org.apache.kafka.image.MetadataImage;
 import org.apache.kafka.image.loader.LoaderManifest;
 import org.apache.kafka.image.loader.MetadataLoader;
 import org.apache.kafka.image.publisher.MetadataPublisher;
 import org.apache.kafka.metadata.observer.ObserverConfig;
-import org.apache.kafka.metadata.observer.ObserverHold;
 import org.apache.kafka.metadata.observer.ObserverReplicas;
-import org.apache.kafka.metadata.observer.ObserverWriteGate;
 import org.apache.kafka.raft.Batch;
 import org.apache.kafka.raft.internals.MemoryBatchReader;
 import org.apache.kafka.server.common.ApiMessageAndVersion;
 import org.apache.kafka.server.common.MetadataVersion;
 import org.apache.kafka.server.fault.MockFaultHandler;
 import org.apache.logging.log4j.Level;
+import org.apache.logging.log4j.core.config.Configurator;
 
 import org.junit.jupiter.api.Test;
 
@@ -54,11 +48,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static org.mockito.Mockito.CALLS_REAL_METHODS;
-import static org.mockito.Mockito.doReturn;
 import static org.mockito.Mockito.mock;
-import static org.mockito.Mockito.mockingDetails;
-import static org.mockito.Mockito.spy;
 import static scala.jdk.javaapi.CollectionConverters.asScala;
 
 /** When a node learns who the observers are. */
@@ -67,13 +57,13 @@ public class NodeTest {
         .setName(MetadataVersion.FEATURE_NAME).setFeatureLevel(MetadataVersion.latestProduction().featureLevel()), (short) 0);
 
     /** The controller's wall clock in every batch. */
-    private static final long WRITTEN_MS = 1_000_000;
+    static final long WRITTEN_MS = 1_000_000;
 
-    private static void commit(MetadataLoader loader, long offset, String ids) {
+    static void commit(MetadataLoader loader, long offset, String ids) {
         commit(loader, offset, "observer.broker.ids", ids);
     }
 
-    private static void commit(MetadataLoader loader, long offset, String key, String value) {
+    static void commit(MetadataLoader loader, long offset, String key, String value) {
         var config = new ConfigRecord().setResourceType((byte) 4).setResourceName("").setName(key).setValue(value);
         loader.handleCommit(MemoryBatchReader.of(List.of(
             Batch.data(offset, 1, WRITTEN_MS, 100, List.of(VERSION, new ApiMessageAndVersion(config, (short) 0)))),
@@ -111,18 +101,6 @@ public class NodeTest {
     }
 
     @Test
-    public void aHoldBeginsWithTheImageThatContainsIt() throws Exception {
-        try (MetadataLoader loader = new MetadataLoader.Builder().setFaultHandler(new MockFaultHandler("NodeTest"))
-            .setHighWaterMarkAccessor(() -> OptionalLong.of(2)).build()) {
-            commit(loader, 0, Holds.EXPIRY, String.valueOf(System.currentTimeMillis() + 120_000));
-            Reflect.call(loader, "waitForAllEventsToBeHandled");
-            assertTrue(ObserverHold.isSet());
-        } finally {
-            Holds.end();
-        }
-    }
-
-    @Test
     public void aBrokerThatStartsDoesNotForgetThem() {
         ObserverConfig.update(Map.of("observer.broker.ids", "4"), Map.of());
         KafkaConfig config = new KafkaConfig(Map.of("process.roles", "broker,controller", "node.id", "1",
@@ -148,70 +126,30 @@ public class NodeTest {
     }
 
     @Test
-    public void metadataRenewsTheLeaseFromWhenItWasWritten() throws Exception {
-        MockTime time = new MockTime(0, WRITTEN_MS + 700, 50_000_000_000L);
-        ObserverWriteGate.Replica leader = mock(CALLS_REAL_METHODS);
-        try (MetadataLoader loader = new MetadataLoader.Builder().setFaultHandler(new MockFaultHandler("NodeTest"))
-            .setTime(time).setHighWaterMarkAccessor(() -> OptionalLong.of(2)).build()) {
-            commit(loader, 0, "4");
-            Reflect.call(loader, "waitForAllEventsToBeHandled");
-        }
-        assertEquals(time.hiResClockMs() - 700, leader.metadataTimeMs());
-    }
-
-    @Test
-    public void describingConfigsCopiesTheOverridesOnlyOnce() {
-        KafkaConfig config = spy(new KafkaConfig(Map.of("process.roles", "broker", "node.id", "1",
-            "controller.quorum.voters", "9@localhost:9093", "controller.listener.names", "CONTROLLER")));
-        Properties defaults = new Properties();
-        defaults.putAll(Map.of("observer.topic.a.racks", "x", "observer.topic.b.racks", "y"));
-        config.dynamicConfig().initialize(Option.empty());
-        config.dynamicConfig().updateDefaultConfig(defaults, false);
-        DynamicBrokerConfig dynamic = spy(config.dynamicConfig());
-        doReturn(dynamic).when(config).dynamicConfig();
-
-        var resource = new DescribeConfigsResource().setResourceType(ConfigResource.Type.BROKER.id()).setResourceName("");
-        var entries = new ConfigHelper(mock(), config, mock())
-            .describeConfigs(asScala(List.of(resource)).toList(), true, false).head().configs();
-        assertEquals(List.of("x", "y"), entries.stream().map(entry -> entry.synonyms().get(0).value()).sorted().toList());
-        assertEquals(1, mockingDetails(dynamic).getInvocations().stream()
-            .filter(call -> call.getMethod().getName().equals("currentDynamicDefaultConfigs")).count());
-    }
-
-    @Test
     public void observerConfigsHaveAType() {
         KafkaConfig config = new KafkaConfig(Map.of("process.roles", "broker", "node.id", "1",
             "controller.quorum.voters", "9@localhost:9093", "controller.listener.names", "CONTROLLER",
-            "observer.topic.foo.racks", "west", "observer.api.token", "the secret of a plugin"));
+            "observer.broker.ids", "4", "observer.promotion", "always", "observer.note.layout", "{}",
+            "observer.api.token", "the secret of a plugin"));
         var resource = new DescribeConfigsResource().setResourceType(ConfigResource.Type.BROKER.id()).setResourceName("1");
         Map<String, String> values = new HashMap<>();
         new ConfigHelper(mock(), config, mock()).describeConfigs(asScala(List.of(resource)).toList(), false, false)
             .head().configs().forEach(entry -> values.put(entry.name(), entry.value()));
 
-        assertEquals("west", values.get("observer.topic.foo.racks"));
+        assertEquals("4", values.get("observer.broker.ids"));
+        assertEquals("always", values.get("observer.promotion"));
+        assertEquals("{}", values.get("observer.note.layout"));
         assertNull(values.getOrDefault("observer.api.token", "missing"));
     }
 
     @Test
-    public void staticObserverConfigsCauseAWarning() {
-        String warning = "Ignoring observer.* in server.properties";
-        assertTrue(startWith("observer.broker.ids").contains(warning));
-        assertFalse(startWith("observer.api.token").contains(warning));
-        assertFalse(startWith("other.broker.ids").contains(warning));
-    }
-
-    /** Returns the warnings of a replica manager whose static configuration has the key. */
-    private static String startWith(String key) {
-        KafkaConfig config = new KafkaConfig(Map.of(key, "4", "process.roles", "broker", "node.id", "1",
-            "controller.quorum.voters", "9@localhost:9093", "controller.listener.names", "CONTROLLER"));
-        LogManager logs = mock(LogManager.class);
-        doReturn(scala.collection.immutable.Nil$.MODULE$).when(logs).liveLogDirs();
+    public void anInvalidValueIsLoggedOnceWithoutSecrets() {
         try (LogCaptureAppender log = LogCaptureAppender.createAndRegister()) {
-            log.setClassLogger(ReplicaManager.class, Level.WARN);
-            new ReplicaManagerBuilder().setConfig(config).setLogManager(logs).setMetadataCache(mock())
-                .setLogDirFailureChannel(mock()).setAlterPartitionManager(mock()).setQuotaManagers(mock())
-                .setScheduler(mock()).build().shutdown(false);
-            return log.getMessages().toString();
+            Configurator.setLevel("kafka.observers", Level.ERROR);
+            ObserverConfig.update(Map.of("observer.broker.ids", "4;5"), Map.of());
+            ObserverConfig.update(Map.of("observer.broker.ids", "4;5", "observer.api.token", "hunter2"), Map.of());
+            assertEquals(1, log.getMessages().stream().filter(message -> message.contains("4;5")).count());
+            assertFalse(log.getMessages().toString().contains("hunter2"));
         }
     }
 }

@@ -6,7 +6,6 @@
  */
 package org.apache.kafka.controller;
 
-import java.io.File;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -14,10 +13,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
 import java.util.function.Consumer;
-import java.util.stream.Stream;
 
 import kafka.cluster.AbstractPartitionTest;
 import kafka.server.ConfigHelper;
@@ -29,6 +25,8 @@ import kafka.server.OffsetTruncationState;
 import kafka.server.ReplicaFetcherThread;
 import kafka.server.ReplicaManager;
 import kafka.server.builders.ReplicaManagerBuilder;
+
+import com.yammer.metrics.core.Gauge;
 
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.compress.Compression;
@@ -46,10 +44,9 @@ import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderAndIsr;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverConfig;
-import org.apache.kafka.metadata.observer.ObserverLeaseClock;
-import org.apache.kafka.metadata.observer.ObserverSavedRecords;
 import org.apache.kafka.server.LeaderEndPoint;
 import org.apache.kafka.server.common.RequestLocal;
+import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.server.network.BrokerEndPoint;
 import org.apache.kafka.server.replica.Replica;
 import org.apache.kafka.storage.internals.log.AppendOrigin;
@@ -84,7 +81,6 @@ abstract class PartitionFixture extends AbstractPartitionTest {
 
     void configure(Map<String, String> configs) {
         ObserverConfig.update(configs, active(LEADER, 102, 103, 104, 105));
-        applyMetadata(0);
     }
 
     /** Registers brokers without a rack, and unfences them. */
@@ -94,22 +90,6 @@ abstract class PartitionFixture extends AbstractPartitionTest {
             brokers.put(id, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setFenced(false)));
         }
         return brokers;
-    }
-
-    /** Registers brokers 101, 102, ... Each letter names the rack of one; a blank leaves it unregistered. */
-    static Map<Integer, BrokerRegistration> inRacks(String racks) {
-        Map<Integer, BrokerRegistration> brokers = new HashMap<>();
-        for (int i = 0; i < racks.length(); i++) {
-            if (racks.charAt(i) != ' ') {
-                var record = new RegisterBrokerRecord().setBrokerId(LEADER + i).setRack(racks.substring(i, i + 1));
-                brokers.put(LEADER + i, BrokerRegistration.fromRecord(record));
-            }
-        }
-        return brokers;
-    }
-
-    String override(String setting) {
-        return "observer.topic." + partition().topic() + "." + setting;
     }
 
     void lead(List<Integer> replicas, List<Integer> adding, List<Integer> removing, Integer... isr) {
@@ -181,21 +161,6 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         return partition().localLogOrException().logEndOffset();
     }
 
-    void leadWithBound() {
-        configure(Map.of("observer.broker.ids", "104,105", override("max.lag.ms"), "2000"));
-        lead(List.of(LEADER, 102, 104, 105), List.of(), List.of(), LEADER, 102);
-    }
-
-    /** The broker applies metadata that the controllers wrote some time ago. */
-    void applyMetadata(long ageMs) {
-        ObserverLeaseClock.onPublished(time(), 0, time().milliseconds() - ageMs);
-    }
-
-    void leadWithLease() {
-        configure(Map.of("observer.broker.ids", "104,105", "observer.lease.ms", "9000"));
-        lead(List.of(LEADER, 102, 104, 105), List.of(), List.of(), LEADER, 102);
-    }
-
     /** Like {@link #describeAll}, but omits the entries about the node, which are always present. */
     Map<String, String> describe(String... keys) {
         Map<String, String> entries = describeAll(keys);
@@ -255,23 +220,7 @@ abstract class PartitionFixture extends AbstractPartitionTest {
 
     /** Truncates the whole log. */
     void truncate() {
-        try {
-            fetcher().truncate(topicPartition(), new OffsetTruncationState(0, false));
-        } finally {
-            awaitCopies();
-        }
-    }
-
-    static Executor copier() {
-        return (Executor) Reflect.invoke(() -> {
-            var field = ObserverSavedRecords.class.getDeclaredField("COPIER");
-            field.setAccessible(true);
-            return field.get(null);
-        });
-    }
-
-    static void awaitCopies() {
-        CompletableFuture.runAsync(() -> { }, copier()).join();
+        fetcher().truncate(topicPartition(), new OffsetTruncationState(0, false));
     }
 
     /** Returns a fetcher for the partition, whose leader is a mock. */
@@ -292,15 +241,38 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         return fetcher;
     }
 
-    long savedBytes() {
-        return Stream.of(partition().localLogOrException().parentDirFile().listFiles())
-            .filter(file -> file.getName().endsWith(".saved.log")).mapToLong(File::length).sum();
-    }
-
     /** This broker is elected, with replicas on 102 and 104. */
     void elect(int leaderEpoch, LeaderRecoveryState recovery, Integer... isr) {
         partition().makeLeader(new LeaderAndIsrRequest.PartitionState().setLeader(LEADER).setLeaderEpoch(leaderEpoch)
             .setPartitionEpoch(leaderEpoch).setLeaderRecoveryState(recovery.value()).setIsr(List.of(isr))
             .setReplicas(List.of(LEADER, 102, 104)), offsetCheckpoints(), topicId(), Option.empty());
+    }
+
+    /** Returns the Observer* gauges, without that prefix. Those that count refusals outlive a test. */
+    static Map<String, Integer> gauges() {
+        Map<String, Integer> values = new HashMap<>();
+        KafkaYammerMetrics.defaultRegistry().allMetrics().forEach((name, metric) -> {
+            if (name.getName().startsWith("Observer") && !name.getName().endsWith("RefusedCount") && metric instanceof Gauge<?> gauge) {
+                values.put(name.getName().substring("Observer".length()), ((Number) gauge.value()).intValue());
+            }
+        });
+        return values;
+    }
+
+    /** This broker observes 102 in epoch 4. It has committed offsets 0 to 9 in epoch 1, and offset 10 in epoch 3. */
+    void observeTwoEpochs(Map<String, Object> topicConfigs) {
+        configure(Map.of("observer.broker.ids", "101"));
+        lead(List.of(LEADER, 102), List.of(), List.of(), LEADER, 102);
+        var log = partition().localLogOrException();
+        log.appendAsFollower(MemoryRecords.withRecords(10L, Compression.NONE, 3, new SimpleRecord(new byte[1])), 3);
+        fetch(102, logEnd(), 0);
+        log.updateConfig(new LogConfig(topicConfigs));
+        follow(4, 102);
+    }
+
+    /** The leader answers a fetch with the end of the last epoch that it shares with this replica. */
+    void diverge(int epoch, long endOffset) {
+        var answer = new EpochEndOffset().setLeaderEpoch(epoch).setEndOffset(endOffset);
+        fetcher().truncateOnFetchResponse(asScala(Map.of(topicPartition(), answer)));
     }
 }

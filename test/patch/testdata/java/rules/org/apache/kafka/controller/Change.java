@@ -82,7 +82,10 @@ record Change(
     /** Returns the observers of a topic while observer.broker.ids lists these brokers. */
     static ObserverReplicas observers(List<Integer> brokers) {
         String ids = brokers.stream().map(String::valueOf).collect(Collectors.joining(","));
-        return new ObserverConfig(Map.of("observer.broker.ids", ids), Map.of()).forTopic("foo");
+        ObserverConfig.update(Map.of("observer.broker.ids", ids), Map.of());
+        ObserverReplicas observers = ObserverReplicas.of("foo");
+        ObserverConfig.update(Map.of(), Map.of());
+        return observers;
     }
 
     /** What is left behind, read from the record that the change leads to. */

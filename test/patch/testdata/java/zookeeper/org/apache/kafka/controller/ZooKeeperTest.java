@@ -6,8 +6,8 @@
  */
 package org.apache.kafka.controller;
 
+import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -46,13 +46,14 @@ import org.apache.kafka.admin.BrokerMetadata;
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.config.ConfigResource;
+import org.apache.kafka.common.errors.InvalidReplicationFactorException;
 import org.apache.kafka.common.message.AlterPartitionRequestData;
 import org.apache.kafka.common.message.CreateTopicsRequestData.CreatableTopic;
 import org.apache.kafka.common.metrics.Metrics;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AlterConfigsRequest;
 import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.metadata.observer.ObserverConfig;
-import org.apache.kafka.metadata.observer.ObserverHold;
 import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.Stat;
@@ -60,6 +61,8 @@ import org.apache.zookeeper.data.Stat;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.mockito.ArgumentCaptor;
 
 import scala.Option;
@@ -71,6 +74,7 @@ import static kafka.controller.PartitionLeaderElectionAlgorithms.offlinePartitio
 import static kafka.controller.PartitionLeaderElectionAlgorithms.reassignPartitionLeaderElection;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.mockito.ArgumentMatchers.any;
 import static org.mockito.ArgumentMatchers.anyBoolean;
@@ -86,8 +90,7 @@ import static scala.jdk.javaapi.CollectionConverters.asScala;
 public class ZooKeeperTest {
     private static final TopicPartition PARTITION = new TopicPartition("foo", 0);
     private static final Seq<Object> REPLICAS = seq(4, 1, 2);
-    private static final Seq<BrokerMetadata> BROKERS =
-        asScala(Stream.of(1, 2, 4).map(id -> new BrokerMetadata(id, Optional.empty())).toList());
+    private static final Seq<BrokerMetadata> BROKERS = brokers("124");
 
     private final KafkaConfig config = new KafkaConfig(
         Map.of("broker.id", "1", "zookeeper.connect", "unused:2181", "listeners", "PLAINTEXT://localhost:9092"));
@@ -244,31 +247,71 @@ public class ZooKeeperTest {
         assertEquals(OnlineReplica$.MODULE$, context.replicaState(new PartitionAndReplica(PARTITION, 4)));
     }
 
-    /** Creates a topic with six partitions, and returns the brokers that have its replicas. */
-    private Set<Object> createTopic(int replicationFactor) {
-        Set<Object> used = new HashSet<>();
-        doReturn(BROKERS).when(cache).getAliveBrokers();
-        doAnswer(call -> {
-            scala.collection.Map<TopicPartition, Seq<Object>> assignment = call.getArgument(2);
-            assignment.values().foreach(replicas -> used.addAll(asJava(replicas)));
-            return null;
-        }).when(zk).createTopicAssignment(any(), any(), any());
-        var topic = new CreatableTopic().setName("bar").setNumPartitions(6)
-            .setReplicationFactor((short) replicationFactor);
-        admin.createTopics(0, false, map(Map.of("bar", topic)), map(Map.of()),
-            UnboundedControllerMutationQuota$.MODULE$, results -> null);
-        return used;
+    /** Each digit is the id of a broker. */
+    private static Seq<Object> ids(String digits) {
+        return seq(digits.chars().mapToObj(Character::getNumericValue).toArray());
+    }
+
+    private static Seq<BrokerMetadata> brokers(String digits) {
+        return ids(digits).toList().map(id -> new BrokerMetadata((int) id, Optional.empty()));
+    }
+
+    /** Returns the distinct numbers of full replicas in the assignments, if brokers 4 and 5 are observers. */
+    private static List<Long> fullReplicas(Stream<Seq<Object>> assignments) {
+        return assignments.map(replicas -> asJava(replicas).stream().filter(id -> (int) id < 4).count()).distinct().toList();
+    }
+
+    @ParameterizedTest
+    @CsvSource(textBlock = """
+        # running brokers, brokers with replicas, replication factor, full replicas or nothing if rejected
+        12345, 123, 1, 1
+        12345, 123, 2, 2
+        12345, 123, 3, 3
+        12345, 123, 4, 3
+        12345, 123, 5, 3
+        12345, 123, 6,
+        1245,  123, 2, 2
+        1245,  123, 3,
+        1245,  123, 4,
+        1245,  124, 3, 2
+        1235,  124, 4, 3
+        45,    123, 1,
+        45,    45,  1, 0
+        """)
+    void observersOnlyFillUpANewTopic(String running, String assigned, short replicationFactor, Long full) {
+        applyObserverIds("4,5");
+        doReturn(brokers(running)).when(cache).getAliveBrokers();
+        doReturn(seq("foo").toSet()).when(zk).getAllTopicsInCluster(anyBoolean());
+        doReturn(map(Map.of(PARTITION, ids(assigned)))).when(zk).getReplicaAssignmentForTopics(any());
+        List<Seq<Object>> created = new ArrayList<>();
+        doAnswer(call -> created.addAll(asJava(call.<scala.collection.Map<?, Seq<Object>>>getArgument(2)).values()))
+            .when(zk).createTopicAssignment(any(), any(), any());
+
+        var topic = new CreatableTopic().setName("bar").setNumPartitions(10).setReplicationFactor(replicationFactor);
+        List<Errors> errors = new ArrayList<>();
+        admin.createTopics(0, false, map(Map.of("bar", topic)), map(Map.of()), UnboundedControllerMutationQuota$.MODULE$,
+            results -> {
+                errors.add(results.apply("bar").error());
+                return null;
+            });
+        assertEquals(full == null, errors.contains(Errors.INVALID_REPLICATION_FACTOR));
+        assertEquals(Stream.ofNullable(full).toList(), fullReplicas(created.stream()));
+    }
+
+    private List<Long> addPartitions(String running, String firstPartition) {
+        var added = new AdminZkClient(zk, Option.empty()).createNewPartitionsAssignment("bar",
+            map(Map.of(0, ReplicaAssignment.apply(ids(firstPartition)))), brokers(running), 11, Option.empty());
+        return fullReplicas(asJava(added).values().stream().map(ReplicaAssignment::replicas));
     }
 
     @Test
-    void placementAvoidsObserverBrokers() {
-        assertEquals(Set.of(1, 2), createTopic(2));
-        assertEquals(Set.of(1, 2, 4), createTopic(3));
-        Set<Object> used = new HashSet<>();
-        new AdminZkClient(zk, Option.empty()).createNewPartitionsAssignment("bar",
-                map(Map.of(0, ReplicaAssignment.apply(seq(1, 2)))), BROKERS, 7, Option.empty())
-            .values().foreach(assignment -> used.addAll(asJava(assignment.replicas())));
-        assertEquals(Set.of(1, 2), used, "added partitions");
+    void anAddedPartitionGetsAtLeastAsManyFullReplicasAsTheFirst() {
+        applyObserverIds("4,5");
+        assertEquals(List.of(2L), addPartitions("12345", "12"));
+        assertEquals(List.of(3L), addPartitions("12345", "124"));
+        assertEquals(List.of(3L), addPartitions("12345", "5123"));
+        assertEquals(List.of(2L), addPartitions("1245", "134"));
+        assertThrows(InvalidReplicationFactorException.class, () -> addPartitions("1245", "1234"));
     }
 
     private void applyObserverIds(String ids) {
@@ -281,16 +324,8 @@ public class ZooKeeperTest {
     void clusterDefaultsSelectTheObservers() {
         applyObserverIds("2");
         assertEquals(List.of(1, 4), ObserverReplicas.of("foo").fullReplicasOrAll(List.of(1, 2, 4)));
-    }
-
-    @Test
-    void clusterDefaultsSetAndEndAHold() {
-        Properties defaults = new Properties();
-        defaults.putAll(Holds.configs(System.currentTimeMillis() + 120_000, "groups=g"));
-        config.dynamicConfig().updateDefaultConfig(defaults, false);
-        assertTrue(ObserverHold.isSet());
-        config.dynamicConfig().updateDefaultConfig(new Properties(), false);
-        assertFalse(ObserverHold.isSet());
+        applyObserverIds("one");
+        assertTrue(ObserverReplicas.of("foo").contains(2), "an invalid value was written directly to ZooKeeper");
     }
 
     private boolean accepts(String broker, String key, String value) {
@@ -303,6 +338,8 @@ public class ZooKeeperTest {
     void invalidConfigsAreRejected() {
         assertTrue(accepts("", "observer.broker.ids", "4"));
         assertFalse(accepts("", "observer.broker.ids", "four"));
+        assertTrue(accepts("", "observer.promotion", "under-min-isr"));
+        assertFalse(accepts("", "observer.promotion", "on"));
         assertFalse(accepts("", "observer.racks", "a"), "requires KRaft");
         assertFalse(accepts("1", "observer.broker.ids", "4"), "not a cluster default");
         assertTrue(accepts("", "log.retention.ms", "1000"));

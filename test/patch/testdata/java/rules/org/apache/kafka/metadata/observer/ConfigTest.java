@@ -11,7 +11,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
@@ -25,9 +24,13 @@ import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.metadata.BrokerRegistration;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
-import org.junit.jupiter.api.DynamicTest;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.TestFactory;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.MethodSource;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -37,6 +40,13 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 /** The configuration of the cluster, and the observer.ids file that is its fallback. */
 class ConfigTest {
     private static final String IDS = "observer.broker.ids";
+    private static final String PROMOTION = "observer.promotion";
+
+    @BeforeEach
+    @AfterEach
+    void forgetConfigs() {
+        configure(Map.of());
+    }
 
     private static Set<Integer> observers() {
         return IntStream.range(0, 100).filter(ObserverReplicas.of("foo")::contains).boxed().collect(Collectors.toSet());
@@ -46,7 +56,7 @@ class ConfigTest {
         ObserverConfig.update(configs, Map.of());
     }
 
-    private static boolean isValid(String key, String value, boolean kraft) {
+    static boolean isValid(String key, String value, boolean kraft) {
         try {
             ObserverConfig.validate(new ConfigResource(ConfigResource.Type.BROKER, ""), Map.of(key, value), kraft);
             return true;
@@ -61,24 +71,30 @@ class ConfigTest {
         List<Integer> observers, String promotion, int count, Integer maxLagMs, Integer leaseMs, Set<String> invalid
     ) { }
 
-    @TestFactory
-    Stream<DynamicTest> sharedCases() throws Exception {
-        Case[] cases = new ObjectMapper().readValue(new File(System.getProperty("observer.cases")), Case[].class);
-        assertTrue(cases.length > 0);
-        return Stream.of(cases).map(c -> DynamicTest.dynamicTest(c.name(), () -> check(c)));
+    static Stream<Case> cases() throws Exception {
+        return Stream.of(new ObjectMapper().readValue(new File(System.getProperty("observer.cases")), Case[].class));
     }
 
-    private static void check(Case c) {
+    static Stream<Case> casesOfBothProfiles() throws Exception {
+        return cases().filter(c -> Set.of(IDS, PROMOTION).containsAll(c.configs().keySet()));
+    }
+
+    @ParameterizedTest
+    @MethodSource("casesOfBothProfiles")
+    void sharedCases(Case c) {
+        check(c);
+    }
+
+    /** Applies a case to a node that has just started, and checks the settings that both profiles have. */
+    static void check(Case c) {
+        configure(Map.of());
         Map<Integer, BrokerRegistration> brokers = new HashMap<>();
         c.racks().forEach((id, rack) ->
             brokers.put(id, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setRack(rack))));
         ObserverConfig.update(c.configs(), c.zookeeper() ? null : brokers);
         ObserverReplicas got = ObserverReplicas.of(c.topic());
         assertEquals(c.observers(), brokers.keySet().stream().filter(got::contains).sorted().toList());
-        assertEquals(c.promotion(), got.settings.promotion.name().toLowerCase(Locale.ROOT).replace('_', '-'));
-        assertEquals(Objects.requireNonNullElse(c.maxLagMs(), ObserverSettings.OFF), got.settings.maxLagMs);
-        assertEquals(Objects.requireNonNullElse(c.leaseMs(), ObserverSettings.OFF), got.settings.leaseMs);
-        assertEquals(c.count(), got.settings.count);
+        assertEquals(c.promotion(), got.promotion);
         assertEquals(c.invalid(), c.configs().keySet().stream()
             .filter(key -> !isValid(key, c.configs().get(key), !c.zookeeper())).collect(Collectors.toSet()));
     }
@@ -91,17 +107,46 @@ class ConfigTest {
     }
 
     @Test
-    void aReleaseNamesBrokerTopicPartitionAndEpoch() {
-        String entry = "1:AAAAAAAAAAAAAAAAAAAA_g:0:7";
-        assertTrue(isValid("observer.release.0", (entry + ",").repeat(1000) + entry, false));
-        for (String text : List.of("", "*", "1:orders:0:7", entry + ",", "1:AAAAAAAAAAAAAAAAAAAA_g:0")) {
-            assertFalse(isValid("observer.release.0", text, true), text);
-        }
+    void aStoredInvalidValueKeepsTheLastValidOne() {
+        configure(Map.of(IDS, "4", PROMOTION, "always"));
+        configure(Map.of(IDS, "5;6", PROMOTION, "under-min-isr"));
+        assertEquals(Set.of(4), observers());
+        assertEquals("under-min-isr", ObserverReplicas.of("foo").promotion, "the other key still applies");
+
+        configure(Map.of(IDS, "five", PROMOTION, "on"));
+        assertEquals(Set.of(4), observers());
+        assertEquals("under-min-isr", ObserverReplicas.of("foo").promotion);
+
+        configure(Map.of(IDS, "5"));
+        assertEquals(Set.of(5), observers());
+        assertEquals("none", ObserverReplicas.of("foo").promotion);
+    }
+
+    @Test
+    void aNodeThatStartsWithAnInvalidValueIgnoresTheKey() {
+        configure(Map.of(IDS, "5;6", PROMOTION, "on"));
+        assertTrue(ObserverReplicas.of("foo").fromFile);
+        assertEquals("none", ObserverReplicas.of("foo").promotion);
+    }
+
+    @Tag("minimal")
+    @ParameterizedTest
+    @CsvSource({"racks,a", "racks,''", "count,1", "topic.foo.broker.ids,5", "topic.foo.promotion,always",
+        "lease.ms,9000", "max.lag.ms,9000", "saved.max.bytes,1", "release.0,1:AAAAAAAAAAAAAAAAAAAA_g:0:7"})
+    void aKeyOfTheFullProfileIsRejectedHiddenAndIgnored(String setting, String value) {
+        String key = "observer." + setting;
+        assertFalse(isValid(key, value, true));
+        assertFalse(ObserverConfig.isObserverKey(key));
+
+        configure(Map.of(IDS, "4", key, value));
+        assertEquals(Set.of(4), observers());
+        assertEquals("none", ObserverReplicas.of("foo").promotion);
     }
 
     @Test
     void aNoteIsDeletedOnlyByName() {
         String note = "observer.note.recovery.0";
+        assertTrue(isValid(note, "any value", true));
         Set<String> before = Set.of(IDS, note);
         assertThrows(ConfigException.class, () -> ObserverConfig.validateRetained(before, Set.of(IDS), Set.of(IDS)));
         ObserverConfig.validateRetained(before, Set.of(IDS), Set.of(note));
@@ -124,8 +169,6 @@ class ConfigTest {
         configure(Map.of());
         assertEquals(Set.of(4, 5, 6), observers());
 
-        configure(Map.of("observer.racks", "unknown"));
-        assertEquals(Set.of(), observers(), "racks replace the file, too");
         configure(Map.of("observer.topic.bar.broker.ids", "1"));
         ObserverReplicas cached = ObserverReplicas.of("foo");
 

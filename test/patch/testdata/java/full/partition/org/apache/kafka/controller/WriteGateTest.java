@@ -33,7 +33,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 /** When a leader refuses writes for observer.max.lag.ms and observer.lease.ms. */
-public class WriteGateTest extends PartitionFixture {
+public class WriteGateTest extends FullPartitionFixture {
     @Test
     public void writesNeedAnObserverWithinTheBound() {
         leadWithBound();

@@ -44,7 +44,7 @@ import static org.mockito.Mockito.mockingDetails;
 import static org.mockito.Mockito.when;
 
 /** Sends requests for the partition through a real KafkaApis. */
-abstract class RequestFixture extends PartitionFixture {
+abstract class RequestFixture extends FullPartitionFixture {
     AuthorizationResult authorization = AuthorizationResult.ALLOWED;
     final ClientRequestQuotaManager requestQuota = mock(RETURNS_MOCKS);
 

@@ -5,39 +5,43 @@
 package org.apache.kafka.controller;
 
 import java.util.List;
+import java.util.Map;
 
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.protocol.Errors;
+import org.apache.kafka.metadata.observer.ObserverConfig;
 
+import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.DisabledIfSystemProperty;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-/** Every request that can elect a leader honors the topic's override. Brokers 1 and 2 are in rack a, 3 and 4 in b. */
-class OverrideTest {
-    private Controller c;
+/**
+ * Every request that can elect a leader uses the controller's own list, although the node's image still lists rack b.
+ * Brokers 1 and 2 are in rack a, 3 and 4 in b.
+ */
+class RequestTest {
+    Controller c;
 
-    /** Topic foo is led by 1, with all replicas in sync. By default rack b observes; for foo, rack a now does. */
+    /** Topic foo is led by 1, with all replicas in sync. Its replicas in rack a then become observers. */
     @BeforeEach
     void switchOver() throws Exception {
+        ObserverConfig.update(Map.of("observer.broker.ids", "3,4"), Map.of());
         c = Controller.inRacks("aabbc");
         c.create("foo", Errors.NONE, 1, 2, 3, 4);
-        c.set("observer.racks", "b");
-        c.set("observer.topic.foo.racks", "a");
+        listRackA();
         assertEquals(1, c.leader("foo"));
     }
 
-    @Test
-    void newPartitions() {
-        c.set("observer.topic.west.racks", "a");
-        c.create("west", Errors.NONE, 1, 2, 3, 4);
-        c.create("east", Errors.NONE, 1, 2, 3, 4);
-        assertEquals(Errors.NONE, c.grow("west", 2, List.of(List.of(1, 2, 4, 3))));
-        assertEquals(List.of(3, 4), c.isr("west", 0));
-        assertEquals(List.of(4, 3), c.isr("west", 1));
-        assertEquals(List.of(1, 2), c.isr("east", 0));
+    void listRackA() {
+        c.set("observer.broker.ids", "1,2");
+    }
+
+    @AfterEach
+    void forgetConfigs() {
+        ObserverConfig.update(Map.of(), Map.of());
     }
 
     @Test
@@ -127,15 +131,5 @@ class OverrideTest {
         c.fence(1);
         assertEquals(Errors.NONE, c.elect("foo", ElectionType.UNCLEAN));
         assertEquals(3, c.leader("foo"));
-    }
-
-    @Test
-    void aTopicWithoutObserversDoesNotStayOffline() {
-        c.create("bar", Errors.NONE, 1, 3);
-        c.fence(1);
-        assertEquals(Errors.ELIGIBLE_LEADERS_NOT_AVAILABLE, c.elect("bar", ElectionType.UNCLEAN));
-        c.set("observer.topic.bar.broker.ids", "");
-        assertEquals(Errors.NONE, c.elect("bar", ElectionType.UNCLEAN));
-        assertEquals(3, c.leader("bar"));
     }
 }

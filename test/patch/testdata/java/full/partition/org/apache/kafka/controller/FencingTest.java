@@ -53,7 +53,7 @@ import static org.mockito.Mockito.mock;
 import static org.mockito.Mockito.when;
 
 /** What a follower can prove about a lost leader. Metadata passes through a real loader, and fetches a real endpoint. */
-public class FencingTest extends PartitionFixture {
+public class FencingTest extends FullPartitionFixture {
     private static final String LEASE = "observer.lease.ms";
     /** The patch keeps offsets in static state, so they must not start over with each test. */
     private static long nextOffset = 1000;
