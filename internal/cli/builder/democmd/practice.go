@@ -56,8 +56,10 @@ A producer writes to the topic "orders". Run 'observerctl protect' to add observ
 
   two-sites   brokers 1 and 2 in rack east host the topics; 3 and 4 are in west
   3+1         brokers 1 to 3 in racks a, b and c host the topics; 4 is in d`,
-		Example: "  observer-patch demo up\n  observer-patch demo up --topology 3+1\n  observer-patch demo up --profile full",
-		Args:    cobra.MaximumNArgs(1),
+		Example: `  observer-patch demo up
+  observer-patch demo up --topology 3+1
+  observer-patch demo up --profile full`,
+		Args: cobra.MaximumNArgs(1),
 		RunE: withHome(func(ctx context.Context, home demo.Home, args []string) error {
 			return runUp(ctx, env, home, versionOf(args), demo.Topology(topology), versions.Profile(profile))
 		}),
