@@ -1,4 +1,4 @@
-# In Kafka 4.3, this class has moved to the server module, which the patch does not change.
+# From Kafka 4.3 on, this code is in NodeToControllerRequestThread.java.
 file: core/src/main/scala/kafka/server/NodeToControllerChannelManager.scala
 import: org.apache.kafka.metadata.observer.ObserverReplicas
 releases: ">=3.7 <4.3"

@@ -20,7 +20,7 @@ type Scope int
 
 // The scopes. Each includes those before it.
 const (
-	DefaultModules Scope = iota // core and metadata, which every build fetches
+	DefaultModules Scope = iota // the modules that the patch changes, which every build fetches
 	BrokerModules               // all modules that a broker runs
 	AllModules                  // all patchable modules, including Connect and Streams
 )

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/Masterminds/semver/v3"
 	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream/versions"
@@ -89,11 +90,13 @@ func readVersions(text []byte) ([]string, error) {
 	return m.Versions, err
 }
 
-// SourcesOf returns the sources jars of core and metadata.
+// SourcesOf returns the sources jars of the modules that the patch changes: core, metadata and, from Kafka 4.3, server.
 func SourcesOf(rel versions.Release) []Coordinates {
-	return []Coordinates{
-		classified("kafka_2.13", rel.String(), "sources"), classified("kafka-metadata", rel.String(), "sources"),
+	artifacts := []string{"kafka_2.13", "kafka-metadata"}
+	if rel.Version.GreaterThanEqual(semver.MustParse("4.3.0-0")) {
+		artifacts = append(artifacts, "kafka-server")
 	}
+	return lo.Map(artifacts, func(name string, _ int) Coordinates { return classified(name, rel.String(), "sources") })
 }
 
 // ModuleJar returns the coordinates of a Kafka jar, given an artifact ID such as "kafka-metadata".

@@ -50,7 +50,7 @@ var Modules = []Module{
 
 // Names of the artifact lists in versions.lock that are needed only by patches to additional modules.
 const (
-	ExtraSources   = "extra-source"    // the sources jars of modules other than core and metadata
+	ExtraSources   = "extra-source"    // the sources jars of the modules that the patch does not change
 	ExtraClasspath = "extra-classpath" // Connect, Streams, the tools, and their dependencies beyond the broker's
 )
 
