@@ -31,8 +31,6 @@ spec:
       transaction.state.log.min.isr: 2
       share.coordinator.state.topic.replication.factor: 3
       share.coordinator.state.topic.min.isr: 2
-      # On Kafka 4.3, a lost controller would otherwise delay a promotion; see docs/operate/tuning.md.
-      controller.socket.timeout.ms: 2000
       # Consumers that set client.rack read from the replica in their own zone. Reading from the observer needs
       # the full profile.
       replica.selector.class: org.apache.kafka.common.replica.RackAwareReplicaSelector
