@@ -84,3 +84,12 @@ func TestTheRestartCheckGuidesTheWayBackToStockJars(t *testing.T) {
 		}
 	})
 }
+
+func TestAClusterWithoutObserversRemembersItsDrainedBrokers(t *testing.T) {
+	withConsole(t, "a a a a a", func(c console) {
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
+		c.run(exit.Done, "drain 2")
+		c.run(exit.Done, "drain 3")
+		c.requireReplicas("orders", 1, 4, 5)
+	})
+}

@@ -35,7 +35,9 @@ func (r DrainRequest) leaves(s *kafka.Snapshot) bool {
 		return false
 	}
 
-	hasLeft := !s.Observers.ListOf(kafka.ClusterDefault).Stored && len(s.Observers.Overrides()) == 0 &&
+	// A cluster that never had observers has the same settings, but there the brokers still have replicas.
+	isEmpty := lo.EveryBy(r.Brokers, func(id int32) bool { return !hasReplicas(s, id, nil) })
+	hasLeft := isEmpty && !s.Observers.ListOf(kafka.ClusterDefault).Stored && len(s.Observers.Overrides()) == 0 &&
 		planner.Default == nil && len(planner.Shapes) == 0
 	return hasLeft || r.drainsObserver(s)
 }
