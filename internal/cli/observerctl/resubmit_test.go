@@ -54,3 +54,19 @@ func TestTheListChangesDuringAReassignment(t *testing.T) {
 		})
 	}
 }
+
+func TestAResubmissionKeepsAReplicaUntilTheObserverHasItsRecords(t *testing.T) {
+	withConsole(t, "a b c d", func(c console) {
+		c.CreateTopic("orders", 1, []int32{1, 2, 4})
+		c.SetTopicConfig("orders", "min.insync.replicas", "1")
+		c.Kill(4)
+		c.Write("orders", 5)
+		require.NoError(c.t, c.Reassign("orders", 0, 1, 4))
+		c.run(exit.Done, "demote 4")
+		require.Contains(c.t, c.Partition("orders", 0).ISR, int32(2))
+
+		c.Start(4)
+		c.run(exit.Done, "demote 4")
+		c.requireReplicas("orders", 1, 4)
+	})
+}

@@ -19,11 +19,18 @@ import (
 const resubmitTimeout = 20 * time.Second
 
 // Resubmissions returns the moves for which [health.Partition.AwaitsResubmission] holds. It omits those that would
-// delete a running replica whose records the leader may lack.
+// delete a running replica whose records the leader may lack. A move that lowers the number of replicas also
+// waits until its observers have caught up, because it would otherwise leave fewer copies than stock Kafka does.
 func Resubmissions(s *kafka.Snapshot) (moves []Move) {
 	for p := range health.Partitions(s) {
 		isExpendable := func(broker int32) bool { return p.IsOffline(broker) || p.Replica(broker).Condition.Redundant() }
-		if p.AwaitsResubmission() && lo.EveryBy(p.Removing, isExpendable) {
+		if !p.AwaitsResubmission() || !lo.EveryBy(p.Removing, isExpendable) {
+			continue
+		}
+
+		isCaughtUp := func(broker int32) bool { return p.Replica(broker).Condition == health.CaughtUp }
+		keepsCopies := lo.CountBy(p.Removing, p.InISR) <= len(p.Adding)
+		if keepsCopies || lo.EveryBy(lo.Without(p.Target(), p.ISR...), isCaughtUp) {
 			moves = append(moves, Move{PartitionID: p.PartitionID(), From: p.Replicas, To: p.Target()})
 		}
 	}

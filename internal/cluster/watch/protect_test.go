@@ -145,6 +145,7 @@ var protectRules = map[string]func(f *fixture){
 		f.SetDefault(idsKey, "5")
 		require.NoError(f, f.Reassign("orders", 0, 1, 2, 4))
 		f.SetDefault(idsKey, "4,5")
+		f.Start(4)
 		f.requireReplicas("orders", 4)
 		f.options.Protect = false
 		f.restart()
