@@ -55,6 +55,7 @@ var formats = map[string]string{
 	"note-layout":     "layout: layout.Layout",
 	"note-recovery":   "state: state.boundState",
 	"note-switchover": "operate: operate.SwitchoverRequest",
+	"note-election":   "operate: operate.Election",
 	"note-promotions": "operate: operate.Promotions",
 	"note-failback":   "operate: operate.Failback",
 	"note-settled":    "state: []string",

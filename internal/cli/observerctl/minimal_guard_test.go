@@ -111,3 +111,26 @@ func TestCopyTheLogsAfterAnUncleanElection(t *testing.T) {
 		}
 	}
 }
+
+func TestAnElectionStaysSuspectAfterTheLeaderChanges(t *testing.T) {
+	const suspect = status.ID("election-suspect")
+	withIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, []int32{1, 4, 2, 3}, func(c *incident) {
+		c.Pause(4)
+		c.write(5)
+		c.Kill(1, 2, 3)
+		c.run(exit.Failed, "promote 4")
+		require.NotContains(c.t, c.status(exit.Failed).Findings.IDs(), suspect, "nobody is elected yet")
+
+		c.electUncleanly()
+		c.Resume(4)
+		c.Start(1, 2)
+		require.Contains(c.t, c.status(exit.Failed).Findings.IDs(), suspect, "the observer is not the last replica")
+		c.run(exit.Done, "demote 4")
+		require.Contains(c.t, c.status(exit.Failed).Findings.IDs(), suspect, "broker 3 still has the records")
+
+		c.Start(3)
+		c.follow(c.advised(exit.Done, "status"), advice.Repair)
+		c.Stop(3)
+		require.NotContains(c.t, c.status(exit.Failed).Findings.IDs(), suspect)
+	})
+}

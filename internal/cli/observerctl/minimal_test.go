@@ -250,6 +250,59 @@ func TestAnInvalidListOrPolicyIsRepairedWithoutChangingARole(t *testing.T) {
 	}
 }
 
+func TestTheRepairOfAnInvalidListOmitsNoObserver(t *testing.T) {
+	tests := map[string]func(c *incident){
+		"both are behind": func(c *incident) { c.Pause(4, 5) },
+		"one is offline":  func(c *incident) { c.Kill(5) },
+	}
+	for name, fault := range tests {
+		t.Run(name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, allBrokers, func(c *incident) {
+				c.SetDefault("observer.broker.ids", "4;5")
+				fault(c)
+				c.write(5)
+				c.requireAdvice(advice.ListObservers)
+				c.run(exit.Done, "demote 4 5")
+			})
+		})
+	}
+}
+
+// scanOnce runs a scan of 'watch --promote --protect'.
+func (c console) scanOnce(stateDir string) {
+	journal, err := watch.OpenJournal(stateDir, "")
+	require.NoError(c.t, err)
+	defer journal.Close()
+	connect := func() (*kafka.Client, error) { return kafka.NewClient(c.Cluster), nil }
+	options := watch.Options{Promote: true, Protect: true, Timeout: time.Minute}
+	watcher := watch.New(connect, journal, watch.NewLogger(io.Discard), options)
+	defer watcher.Close()
+	_, err = watcher.Scan(c.t.Context())
+	require.NoError(c.t, err)
+}
+
+func TestATopicFromAPromotionKeepsItsReplicationFactor(t *testing.T) {
+	for _, byHand := range []bool{false, true} {
+		withConsole(t, "a b c d e", func(c console) {
+			state := c.t.TempDir()
+			c.CreateTopic("orders", 1, []int32{1, 2, 3})
+			c.run(exit.Done, "protect --all --observer 4")
+			c.Kill(2, 3)
+			c.scanOnce(state)
+			c.Start(2, 3)
+			c.CreateTopic("wide", 1, []int32{1, 2, 3, 4})
+			if byHand {
+				c.run(exit.Done, "demote 4")
+			}
+
+			c.scanOnce(state)
+			c.scanOnce(state)
+			c.requireReplicas("wide", 1, 2, 3, 5, 4)
+			c.requireReplicas("orders", 1, 2, 3, 4)
+		})
+	}
+}
+
 func TestQuorumRecoverWithoutTheFullPatch(t *testing.T) {
 	withMinimal(t, allBrokers, func(c *incident) {
 		loseQuorum(c)
@@ -315,17 +368,7 @@ func TestAMixedClusterStillExportsDivergedRecords(t *testing.T) {
 
 func TestStatusUndoesAForgottenPromotion(t *testing.T) {
 	// Each scan is by a new watcher, which has lost the state of the one before.
-	scan := func(c console) {
-		journal, err := watch.OpenJournal(c.t.TempDir(), "")
-		require.NoError(c.t, err)
-		defer journal.Close()
-		connect := func() (*kafka.Client, error) { return kafka.NewClient(c.Cluster), nil }
-		options := watch.Options{Promote: true, Protect: true, Timeout: time.Minute}
-		watcher := watch.New(connect, journal, watch.NewLogger(io.Discard), options)
-		defer watcher.Close()
-		_, err = watcher.Scan(c.t.Context())
-		require.NoError(c.t, err)
-	}
+	scan := func(c console) { c.scanOnce(c.t.TempDir()) }
 	tests := []struct {
 		name, protect, byHand string
 		// leaderless adds a partition whose guard makes watch turn the policy on.

@@ -148,6 +148,10 @@ func runChange(ctx context.Context, env *Env, o *changeOptions, planChange plann
 	if file == nil && o.distribute != "" {
 		return errkind.Refused.Errorf("this list does not come from the observer.ids files; omit --distribute")
 	}
+	if file == nil { // a change of the files must work without ALTER_CONFIGS
+		operate.KeepRequestedReplicas(s, c.Updates)
+		operate.NoteElection(s, c.Updates)
+	}
 	for i, step := range c.Undo {
 		if len(step.Targets.Topics) == 0 {
 			c.Undo[i].Targets.Distribute = o.distribute

@@ -31,6 +31,8 @@ const (
 	StoreMinISR Kind = "store-min-isr"
 	// ChooseObserver asks the operator to pick a broker as the observer, and then to run [Protect] with it.
 	ChooseObserver Kind = "choose-observer"
+	// ListObservers asks the operator to replace an invalid observer list, by running [Demote] with all observers.
+	ListObservers Kind = "list-observers"
 )
 
 // The steps that are commands of this tool.

@@ -208,6 +208,8 @@ func (s Step) Instruction(c Connection) string {
 			flag("--command-config", c.CommandConfig).quoted()
 	case ChooseObserver:
 		return "choose or add observer brokers"
+	case ListObservers:
+		return Step{Kind: Demote}.Instruction(c) + " ID..."
 	}
 	return string(s.Kind)
 }
@@ -310,6 +312,9 @@ func (s Step) Explanation() string {
 	if s.Kind == ChooseObserver {
 		protect := Step{Kind: Protect, Targets: s.Targets}
 		return fmt.Sprintf("then run '%s --observer ID'", protect.Instruction(Connection{}))
+	}
+	if s.Kind == ListObservers {
+		return fmt.Sprintf("specify all observers; if the invalid key should list none, run %s", Step{Kind: ResetInvalid})
 	}
 
 	f := s.Forecast

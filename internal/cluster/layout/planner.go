@@ -192,6 +192,23 @@ func (pl *Planner) requestedFull(t *kafka.Topic) int {
 	return max(requested, min(factor, usualFull))
 }
 
+// KeepRequested stores a shape for a new topic if only [Planner.Before] shows how many full replicas it has asked for.
+// The shape counts as applied to no partition. KeepRequested reports whether it has stored one.
+func (pl *Planner) KeepRequested(t *kafka.Topic) bool {
+	if pl.Has(t) || !pl.Governs(pl.snapshot, t) || pl.snapshot.Observers.Of(t.Name).Count.Known {
+		return false
+	}
+
+	shape := pl.ShapeOf(t)
+	later := *pl
+	later.Before = nil
+	if shape.Counts() == later.ShapeOf(t).Counts() {
+		return false
+	}
+	pl.Shapes[keyOf(t)] = shape
+	return true
+}
+
 // defaults returns the default counts, with the two roles swapped after a switchover. A default that sets only the
 // number of observers applies to either site unchanged.
 func (pl *Planner) defaults(pool Pool) Counts {

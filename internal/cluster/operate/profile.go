@@ -67,18 +67,28 @@ func CheckRepair(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
 }
 
 // RepairStep returns the next step that repairs [kafka.Observers.Ambiguous]. Deleting the default list would promote
-// its observers, so the step offers to list the brokers that stay out of an ISR although they have caught up.
+// its observers, so the step offers to list the brokers that stay out of an ISR although they have caught up. If there
+// are none, or if another broker could be an observer too, the operator must supply the list.
 func RepairStep(s *kafka.Snapshot) advice.Step {
-	var keptOut []int32
+	defaultList := []string{kafka.SettingIDs.Key(kafka.ClusterDefault), kafka.SettingRacks.Key(kafka.ClusterDefault)}
+	if !lo.Some(s.Observers.Ambiguous, defaultList) {
+		return advice.Step{Kind: advice.ResetInvalid, Forecast: advice.Forecast{Effect: advice.DeletesInvalidKeys}}
+	}
+
+	var keptOut, unclear []int32
 	for p := range health.Partitions(s) {
 		for _, id := range p.Replicas {
-			if inherits(s, p.Topic.Name) && !p.Lists(id) && p.Replica(id).Condition == health.CaughtUp {
+			switch {
+			case !inherits(s, p.Topic.Name) || p.Lists(id) || p.InISR(id):
+			case p.Replica(id).Condition == health.CaughtUp:
 				keptOut = append(keptOut, id)
+			default:
+				unclear = append(unclear, id)
 			}
 		}
 	}
-	if len(keptOut) == 0 || !slices.Contains(s.Observers.Ambiguous, kafka.SettingIDs.Key(kafka.ClusterDefault)) {
-		return advice.Step{Kind: advice.ResetInvalid, Forecast: advice.Forecast{Effect: advice.DeletesInvalidKeys}}
+	if len(keptOut) == 0 || !lo.Every(keptOut, unclear) {
+		return advice.Step{Kind: advice.ListObservers}
 	}
 
 	slices.Sort(keptOut)

@@ -101,14 +101,11 @@ func ForgetUndonePromotions(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
 	p.store(s, updates)
 }
 
-// store adds the note to the updates. It omits a note that does not fit, because the change of roles matters more.
+// store adds the note to the updates.
 func (p Promotions) store(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
 	var content any
 	if p = p.inEffect(s, new(s.Observers.With(updates))); len(p.Lists)+len(p.Policies) > 0 {
 		content = p
 	}
-	note, err := s.Observers.NoteUpdates(promotionsNote, content)
-	if err == nil && !s.Observers.Reflects(note) && s.Observers.CheckCapacity(lo.Assign(updates, note)) == nil {
-		maps.Copy(updates, note)
-	}
+	addNote(s, updates, promotionsNote, content)
 }

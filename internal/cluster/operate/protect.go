@@ -175,6 +175,27 @@ func (pr Protection) promotionWarnings(after *kafka.Snapshot) []string {
 	return limits.Warnings()
 }
 
+// KeepRequestedReplicas makes updates that demote a broker also store the shapes of the topics that Kafka has placed on
+// it. Afterwards, a replication factor of 4 could look like three full replicas and an observer. A layout that is
+// damaged or too large is left alone, because the change of roles matters more.
+func KeepRequestedReplicas(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
+	after := *s
+	after.Observers = s.Observers.With(updates)
+	planner, err := layout.NewPlanner(&after)
+	if err != nil {
+		return
+	}
+
+	planner.Before = s
+	changed := false
+	for _, topic := range losingReplicas(s, &after, nil) {
+		changed = planner.KeepRequested(s.Topic(topic)) || changed
+	}
+	if shapes, err := planner.Updates(&after); err == nil && changed {
+		maps.Copy(updates, shapes)
+	}
+}
+
 // losingReplicas returns the topics, other than the given ones, in which a change turns a full replica into an
 // observer.
 func losingReplicas(before, after *kafka.Snapshot, except []string) (topics []string) {

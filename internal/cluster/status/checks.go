@@ -122,6 +122,7 @@ var checks = [][]check{
 	configStage: {
 		{"minimal-profile", Note, checkMinimalProfile, noRestart},
 		{"settings-ignored", Degraded, checkSettingsIgnored, noRestart},
+		{"election-settled", Note, checkElectionSettled, noRestart},
 		{"listed-broker-absent", Note, checkListedBrokerAbsent, noRestart},
 		{"listed-rack-empty", Degraded, checkListedRackEmpty, noRestart},
 		{"role-unknown", Unknown, checkRoleUnknown, noRestart},

@@ -49,6 +49,7 @@ type facts struct {
 	needsFailback bool
 	// promotions are those that watch has made, and that nobody has undone.
 	promotions operate.Promotions
+	election   operate.Election
 	// noteErrors maps each damaged note (state that this tool stores in the cluster's configuration) to its error.
 	noteErrors map[string]error
 }
@@ -263,6 +264,7 @@ func (f *facts) loadNotes() {
 	f.switchover, errs["the unfinished switchover"] = operate.LoadSwitchover(f.snapshot)
 	f.needsFailback, errs["the roles from before the failover"] = operate.NeedsFailback(f.snapshot)
 	f.promotions, errs["the promotions of watch"] = operate.LoadPromotions(f.snapshot)
+	f.election, errs["the election by hand"] = operate.LoadElection(f.snapshot)
 	planner, err := layout.NewPlanner(f.snapshot)
 	errs["the layout"] = err
 	f.noteErrors = lo.PickBy(errs, func(_ string, err error) bool { return err != nil })

@@ -7,6 +7,7 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/textutil"
 )
 
@@ -23,7 +24,8 @@ func checkElectionSuspect(f *facts) *Finding {
 	}
 	offline := f.offline()
 	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
-		return slices.Contains(offline, id) && mayHaveUncleanLeader(f, p)
+		missedElection := p.HasLeader() && slices.Contains(f.election.Offline, id)
+		return slices.Contains(offline, id) && (missedElection || mayHaveUncleanLeader(f, p))
 	})
 	if len(brokers) == 0 {
 		return nil
@@ -31,6 +33,15 @@ func checkElectionSuspect(f *facts) *Finding {
 	return (&Finding{Nodes: brokers, Partitions: names}).explain("Kafka may have elected the %s of %s uncleanly. Copy "+
 		"the log directories of %s first: a broker that starts deletes the records that its leaders lack.",
 		plural(len(names), "leader", "leaders"), textutil.JoinFirst(names), textutil.Brokers(brokers))
+}
+
+// checkElectionSettled finds a note that would make the next restart of its brokers look suspect.
+func checkElectionSettled(f *facts) *Finding {
+	if len(f.election.Offline) == 0 || len(f.election.Awaited(f.snapshot)) > 0 {
+		return nil
+	}
+	finding := &Finding{Advice: []advice.Step{advice.ForgetStep(operate.ElectionNote)}}
+	return finding.explain("No broker that missed the election is offline any more, so its note can be deleted.")
 }
 
 // mayHaveUncleanLeader reports whether the leader seems to be a promoted observer, or is alone in the ISR of a topic

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/layout"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
 )
@@ -112,10 +113,15 @@ func (w *Watcher) submit(ctx context.Context, s *kafka.Snapshot, a action) error
 		operate.NotePromotion(s, updates)
 	} else {
 		operate.ForgetUndonePromotions(s, updates)
+		operate.KeepRequestedReplicas(s, updates)
 	}
 
 	err := safety.ApplyIf(ctx, w.client, safety.Plan{Config: updates}, nil, func(second *kafka.Snapshot) error {
 		if again, _ := decide(w.policy(second)); again == nil || !reflect.DeepEqual(again.Updates, a.Updates) {
+			return errObsolete
+		}
+		shapes, _ := layout.Split(updates)
+		if len(shapes) > 0 && !maps.Equal(second.Observers.Configs, s.Observers.Configs) {
 			return errObsolete
 		}
 		if err := w.checkSettings(ctx, s); err != nil {
