@@ -117,13 +117,17 @@ groups:
           description: "An observer lags by {{ $value | humanizeDuration }}."
           runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#kafkaobserverlaghigh
 
-      # A broker that was removed from observer.ids no longer counts as an observer, so only its history shows that.
+      # A broker that was removed from the list no longer counts as an observer, so only its history shows that. The
+      # list must also have become shorter, because a switchover only exchanges the roles.
       - alert: KafkaObserverPromoted
         expr: |
           group by (cluster) (
             kafka_server_replicamanager_observerinisrcount > 0
-            or kafka_server_replicamanager_observerlistedinfile
-              < max_over_time(kafka_server_replicamanager_observerlistedinfile[7d])
+            or (
+              kafka_server_replicamanager_observerlisted < max_over_time(kafka_server_replicamanager_observerlisted[7d])
+              and on (cluster) sum by (cluster) (kafka_server_replicamanager_observerlisted)
+                < max_over_time(sum by (cluster) (kafka_server_replicamanager_observerlisted)[7d:5m])
+            )
           )
         for: 1m
         labels: {severity: warning, source: jmx}

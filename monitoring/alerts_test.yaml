@@ -199,25 +199,30 @@ tests:
           - {labels: '{alertname="KafkaObserverPromoted", cluster="a", source="watch"}', value: 1}
           - {labels: '{alertname="KafkaObserverPromoted", cluster="a", source="jmx"}', value: 1}
 
-  - name: promotion by file
+  - name: promotion by a change of the list
     interval: 1m
     input_series:
       # In cluster a, one of two observers is promoted. In cluster b, the only one was, before the first scrape.
-      - series: kafka_server_replicamanager_observerlistedinfile{cluster="a", instance="4"}
+      - series: kafka_server_replicamanager_observerlisted{cluster="a", instance="4"}
         values: 1 0x40
-      - series: kafka_server_replicamanager_observerlistedinfile{cluster="a", instance="5"}
+      - series: kafka_server_replicamanager_observerlisted{cluster="a", instance="5"}
         values: 1x40
       - series: kafka_server_replicamanager_observercount{cluster="a", instance="1"}
         values: 60 30x40
-      - series: kafka_server_replicamanager_observerlistedinfile{cluster="b", instance="4"}
+      - series: kafka_server_replicamanager_observerlisted{cluster="b", instance="4"}
         values: 0x40
       - series: kafka_server_replicamanager_observercount{cluster="b", instance="1"}
         values: 0x40
       # In cluster c, the promotion was undone.
-      - series: kafka_server_replicamanager_observerlistedinfile{cluster="c", instance="4"}
+      - series: kafka_server_replicamanager_observerlisted{cluster="c", instance="4"}
         values: 1 0x10 1x30
       - series: kafka_server_replicamanager_observercount{cluster="c", instance="1"}
         values: 60 0x10 60x30
+      # In cluster d, a switchover has exchanged the roles.
+      - series: kafka_server_replicamanager_observerlisted{cluster="d", instance="4"}
+        values: 1 0x40
+      - series: kafka_server_replicamanager_observerlisted{cluster="d", instance="1"}
+        values: 0 1x40
     promql_expr_test:
       - expr: *firing
         eval_time: 20m

@@ -15,7 +15,7 @@ onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 
 // region gauges/names: these gauges are removed with the others on shutdown
 "ObserverCount", "ObserverInIsrCount", "ObserverCaughtUpCount", "ObserverMaxLagRecords", "ObserverMaxLagMs",
-"ObserverDivergedCount", "ObserverListedInFile", "ObserverPatchGeneration",
+"ObserverDivergedCount", "ObserverListed", "ObserverPatchGeneration",
 // endregion
 
 // region gauges: a leader reports the observers of its partitions
@@ -29,7 +29,7 @@ metricsGroup.newGauge("ObserverCaughtUpCount",
 metricsGroup.newGauge("ObserverMaxLagRecords", () => mapObservers(_.lagRecords(_)).foldLeft(0L)(math.max))
 metricsGroup.newGauge("ObserverMaxLagMs", () => mapObservers(_.lagMs(_)).foldLeft(0L)(math.max))
 metricsGroup.newGauge("ObserverDivergedCount", () => onlinePartitionsIterator.count(_.divergence.isDefined))
-metricsGroup.newGauge("ObserverListedInFile", () => if (ObserverIds.last.contains(config.brokerId)) 1 else 0)
+metricsGroup.newGauge("ObserverListed", () => if (ObserverReplicas.ofCluster().contains(config.brokerId)) 1 else 0)
 metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
 
 // endregion

@@ -40,7 +40,7 @@ func TestObserverFiles(t *testing.T) {
 
 		o.follow(guide, "Distribute the list")
 		o.awaitObserver()
-		o.AwaitGauges(4, framework.Gauges{"ObserverListedInFile": 1})
+		o.AwaitGauges(4, framework.Gauges{"ObserverListed": 1})
 		require.NotContains(t, o.Defaults(t, 1), "observer.broker.ids")
 		info, err := os.Stat(o.Cluster.Node(1).IDsPath())
 		require.NoError(t, err)

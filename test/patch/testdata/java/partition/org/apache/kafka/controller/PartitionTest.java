@@ -354,7 +354,7 @@ public class PartitionTest extends PartitionFixture {
         fetch(105);
         fetch(106, 3, 0);
         Map<String, Integer> expected = new HashMap<>(Map.of("Count", 3, "InIsrCount", 1, "CaughtUpCount", 2,
-            "MaxLagRecords", 7, "MaxLagMs", 60_000, "DivergedCount", 0, "ListedInFile", 0,
+            "MaxLagRecords", 7, "MaxLagMs", 60_000, "DivergedCount", 0, "Listed", 0,
             "PatchGeneration", Integer.getInteger("observer.generation")));
         if (System.getProperty("observer.profile").equals("full")) expected.put("SavedBytes", 0);
         withReplicaManager(replicas -> assertEquals(expected, gauges()));
@@ -414,7 +414,7 @@ public class PartitionTest extends PartitionFixture {
                 assertEquals(System.getProperty("observer.profile"), state.get("node.profile"));
                 assertEquals("[101, 104]", state.get("node.file"));
                 assertEquals("", state.get("node.problem"));
-                assertEquals(1, gauges().get("ListedInFile"));
+                assertEquals(1, gauges().get("Listed"));
                 assertEquals(Map.of(), describeAll("log.retention.ms"));
             });
         }
