@@ -19,7 +19,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /** Polls the observer.ids file, which lists the observer brokers. A failed read keeps the previous ids. */
-public final class ObserverIds {
+final class ObserverIds {
     static final Logger LOG = LoggerFactory.getLogger("kafka.observers");
     private static final String IDS_VARIABLE = "KAFKA_OBSERVER_BROKER_IDS";
     private static final Path FILE =
@@ -30,7 +30,7 @@ public final class ObserverIds {
     private static final long MAX_BYTES = 1 << 20;
 
     /** The current ids. The set is replaced only when they change, so callers can compare it by identity. */
-    public static volatile Set<Integer> last = readVariable();
+    static volatile Set<Integer> last = readVariable();
     private static volatile String problem = "";
     private static volatile boolean hasReadFile;
     private static final Deque<Set<Integer>> RECENT = new ArrayDeque<>();

@@ -84,11 +84,14 @@ func testLeaderGauges(f framework.Fixture) {
 		"ObserverMaxLagRecords":     0,
 		"ObserverMaxLagMs":          0,
 		"ObserverDivergedCount":     0,
+		"ObserverListed":            0,
 		"ObserverPatchGeneration":   versions.Generation,
 		"UnderReplicatedPartitions": 0,
 	}
 	f.AwaitGauges(1, healthy)
-	f.AwaitGauges(3, framework.Gauges{"ObserverCount": 0, "ObserverPatchGeneration": versions.Generation})
+	f.AwaitGauges(3, framework.Gauges{
+		"ObserverCount": 0, "ObserverListed": 1, "ObserverPatchGeneration": versions.Generation,
+	})
 
 	stopped := time.Now()
 	f.Stop(3)

@@ -133,8 +133,8 @@ func (t trial) recordPlacement(claim string, err error) (holds bool) {
 	return err == nil
 }
 
-// settle waits until the running full replicas are in the ISR of each partition that has a leader. It requires that every
-// partition has as many full replicas as its topic has requested.
+// settle waits until the running full replicas are in the ISR of each partition that has a leader. It requires that
+// every partition has as many full replicas as its topic has requested.
 func (t trial) settle() (all kadm.TopicDetails) {
 	t.Converge()
 	running := lo.Without(t.Cluster.LiveBrokers(), 4)
