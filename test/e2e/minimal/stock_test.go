@@ -1,6 +1,7 @@
 package minimal
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -118,15 +119,16 @@ func (t trial) createTopics(prefix string) (created []string) {
 
 func (t trial) addPartitions(when string) {
 	t.settle()
+	results, err := t.Admin.CreatePartitions(t.Context(), trialPartitions, lo.Keys(t.requested)...)
+	require.NoError(t, err)
 	for topic := range t.requested {
-		results, err := t.Admin.CreatePartitions(t.Context(), trialPartitions, topic)
-		require.NoError(t, err)
 		t.recordPlacement(topic+" can get more partitions "+when, results[topic].Err)
 	}
 }
 
 func (t trial) recordPlacement(claim string, err error) (holds bool) {
-	if err != nil {
+	// With ZooKeeper, adding partitions times out if an existing one has no leader.
+	if err != nil && !errors.Is(err, kerr.RequestTimedOut) {
 		require.ErrorIs(t, err, kerr.InvalidReplicationFactor)
 	}
 	t.holds[claim] = err == nil
