@@ -74,6 +74,9 @@ final class Reflect {
             if (e.getCause() instanceof RuntimeException cause) {
                 throw cause;
             }
+            if (e.getCause() instanceof AssertionError failure) { // from one of upstream's fixtures
+                throw failure;
+            }
             throw new IllegalStateException(e.getCause());
         } catch (ReflectiveOperationException e) {
             throw new IllegalStateException(e);

@@ -159,7 +159,12 @@ class ConfigTest {
 
     @Test
     void theTextFileCountsWhileTheConfigIsNotSet() throws Exception {
-        Path file = Path.of(System.getenv("KAFKA_OBSERVER_IDS_FILE"));
+        synchronized (ObserverIds.class) { // keeps the scheduler from reading a partly written file
+            checkFile(Path.of(System.getenv("KAFKA_OBSERVER_IDS_FILE")));
+        }
+    }
+
+    private void checkFile(Path file) throws Exception {
         configure(Map.of());
         assertEquals(Set.of(77), observers(), "KAFKA_OBSERVER_BROKER_IDS, until there is a file");
         read(file, "# east\n4, 5\t6 # not 8\n");
@@ -186,9 +191,7 @@ class ConfigTest {
         read(file, null);
         assertEquals(Set.of(9), observers(), "a directory");
         Files.delete(file);
-        synchronized (ObserverIds.class) { // keeps the scheduler from reading too
-            checkRewrites(file);
-        }
+        checkRewrites(file);
         checkSharedFiles(file);
         read(file, "# nobody\n");
         assertEquals(Set.of(), observers(), "a comment is an empty list");
