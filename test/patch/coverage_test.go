@@ -74,7 +74,8 @@ var upstreamTests = map[string]string{
 	"TransactionCoordinator.scala": `TransactionCoordinator`,
 	"ZkAdminManager.scala":         `ZkAdminManager|CreateTopicsRequest`,
 
-	channelManager: `\w+ToControllerRequestThread`,
+	channelManager:                       `\w+ToControllerRequestThread`,
+	"NodeToControllerRequestThread.java": `NodeToControllerRequestThread`,
 }
 
 // Kafka 3.7 renamed this file. No older version has pinned test jars.

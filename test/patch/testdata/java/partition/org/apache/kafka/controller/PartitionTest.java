@@ -408,6 +408,7 @@ public class PartitionTest extends PartitionFixture {
 
     @Test
     public void clientsLearnTheProfileAndTheFile() throws Exception {
+        configure(Map.of());
         try (ObserverFile file = new ObserverFile(104, LEADER)) {
             withReplicaManager(replicas -> {
                 Map<String, String> state = describeAll("observer.state.node");
