@@ -64,8 +64,8 @@ func TestLeaderOnTheFullProfile(t *testing.T) {
 
 func testLeader(t *testing.T, b build) {
 	h := newCoreHarness(t, b)
-	h.compileTests(t, "rules", "controller", "partition")
-	h.requirePass(t, h.testsIn(t, "partition")...)
+	h.compileTests(t, "rules", "controller", "partition", "channel")
+	h.requirePass(t, append(h.testsIn(t, "partition"), "ControllerSwitchTest")...)
 }
 
 // compileInputs returns the compiler inputs and patch plan of a Kafka version.

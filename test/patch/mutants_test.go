@@ -171,7 +171,16 @@ var mutants = map[build][]mutant{
 		{hook: "zk-reassignment-add", test: "ZooKeeperTest#anAddedObserverIsOnlineAtOnce"},
 		{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"},
 	},
-	minimal("4.3.1"): {{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"}},
+	minimal("4.3.1"): {
+		{hook: "reassignment", test: "ReassignmentTest#aReassignmentWaitsForTheReplicasThatItAdds"},
+		{hook: "controller-switch", test: "ControllerSwitchTest#anUnansweredRequestGoesToTheNewControllerWithinASecond"},
+		{
+			hook: "controller-switch",
+			test: "ControllerSwitchTest#aThreadThatHasNeverConnectedSurvivesTheChange",
+			from: "IllegalStateException",
+			to:   "ArithmeticException",
+		},
+	},
 	full(brokerVersion): {
 		{hook: "read-replica", test: "FullPartitionTest#consumersMayFetchFromACaughtUpObserver"},
 		{hook: "throttle", test: "FullPartitionTest#onlyALaggingObserverIsThrottled"},

@@ -65,7 +65,11 @@ func newMutantRunner(t *testing.T, b build, pending []mutant) *mutantRunner {
 	r := &mutantRunner{harness: h, inputs: in, plan: plan, server: server}
 	r.baseline = r.compile(t, plan.Tree.Files)
 	h.prependClasses(t, r.baseline)
-	extra := map[string][]string{brokerVersion: {"controller", "partition"}, zooKeeperVersion: {"zookeeper"}}
+	extra := map[string][]string{
+		brokerVersion:    {"controller", "partition", "channel"},
+		zooKeeperVersion: {"zookeeper"},
+		"4.3.1":          {"channel"},
+	}
 	h.compileTests(t, append(extra[b.version], "rules")...)
 	var tests []string
 	for _, m := range pending {
@@ -79,7 +83,7 @@ func newMutantRunner(t *testing.T, b build, pending []mutant) *mutantRunner {
 func (r *mutantRunner) compile(t *testing.T, files []patch.File) map[string][]byte {
 	classes := map[string][]byte{}
 	maps.Copy(classes, r.baseline)
-	for _, module := range []string{"metadata", "core"} {
+	for _, module := range r.inputs.Modules() {
 		unit := compile.Unit{
 			Module:      module,
 			Precompiled: classes,

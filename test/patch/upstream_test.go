@@ -54,13 +54,13 @@ func TestUpstreamSuite(t *testing.T) {
 		versions = inventory.UpstreamVersions
 	}
 	for _, version := range versions {
-		pending := lo.Reject(inventory.UpstreamModules, func(m string, _ int) bool { return record.Passed(version, m) })
+		stock, in, plan := compileInputs(t, full(version))
+		pending := lo.Reject(in.Modules(), func(m string, _ int) bool { return record.Passed(version, m) })
 		if len(pending) == 0 {
 			t.Logf("%s is already recorded", version)
 			continue
 		}
 		t.Run(version, func(t *testing.T) {
-			stock, in, plan := compileInputs(t, full(version))
 			patched := withPatchedJars(t, *stock, in)
 			for _, module := range pending {
 				t.Run(module, func(t *testing.T) {

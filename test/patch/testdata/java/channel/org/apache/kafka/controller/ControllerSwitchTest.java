@@ -8,12 +8,12 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 
-import kafka.server.ControllerInformation;
-import kafka.server.KafkaConfig;
-import kafka.server.NodeToControllerQueueItem;
-import kafka.server.NodeToControllerRequestThread;
+// The request thread has moved from the first package to the second in Kafka 4.3.
+import kafka.server.*;
+import org.apache.kafka.server.*;
 
 import org.apache.kafka.clients.ApiVersions;
 import org.apache.kafka.clients.ManualMetadataUpdater;
@@ -61,12 +61,16 @@ public class ControllerSwitchTest {
         var config = new KafkaConfig(Map.of("process.roles", "broker", "node.id", "3",
             "controller.quorum.voters", "1@localhost:9093", "controller.listener.names", "CONTROLLER"));
         thread = new NodeToControllerRequestThread(client, nodes, this::controller, config, time, "test", Long.MAX_VALUE);
-        thread.started_$eq(true);
+        var started = NodeToControllerRequestThread.class.getDeclaredField("started");
+        started.setAccessible(true);
+        started.set(thread, true);
     }
 
     private ControllerInformation controller() {
         Node node = new Node(time.milliseconds() < REPLACED_MS ? 1 : 2, "127.0.0.1", 9093);
-        return new ControllerInformation(Option.apply(node), null, null, "");
+        var constructor = ControllerInformation.class.getConstructors()[0];
+        Object present = constructor.getParameterTypes()[0] == Optional.class ? Optional.of(node) : Option.apply(node);
+        return (ControllerInformation) Reflect.invoke(() -> constructor.newInstance(present, null, null, ""));
     }
 
     /** Returns a network in which a poll uses up its timeout, unless a connection has been established. */
