@@ -41,6 +41,7 @@ func (o *operator) losePower() {
 		o.createTopic(topic, 1)
 	}
 	o.Command(exit.Done, "protect", "--all", "--observer", "4", "--yes")
+	o.awaitObserver()
 	client := o.Client()
 	for _, topic := range topics {
 		for key := range records {
