@@ -10,3 +10,10 @@ anchors:
   in: ["class AdminZkClient(", "def createNewPartitionsAssignment("]
   at: "CoreUtils.replicaToBrokerAssignmentAsScala(AdminUtils.assignReplicasToBrokers(allBrokers.asJava"
   replace: allBrokers
+- hunk: zk-placement/repeat
+  in: ["class AdminZkClient(", "def createNewPartitionsAssignment("]
+  before: "val partitionsToAdd ="
+- hunk: zk-placement/stopped
+  in: ["class AdminZkClient(", "def createNewPartitionsAssignment("]
+  at: "val proposedAssignmentForNewPartitions ="
+  replace: replicaAssignment

@@ -23,3 +23,21 @@ def knownBrokers(live: Seq[BrokerMetadata]): Seq[Int] = {
 placeable(allBrokers,
   existingAssignmentPartition0.size, existingAssignmentPartition0)
 // endregion
+
+// region zk-placement/repeat: Kafka needs a running broker for each replica, which an observer must not make harder
+// If there are too few, the added partitions repeat the assignments that have an observer and a running full replica.
+def repeatedAssignments: Option[Map[Int, Seq[Int]]] = {
+  val observers = ObserverReplicas.ofCluster
+  val running = allBrokers.map(_.id).filterNot(observers.contains)
+  val models = existingAssignment.values.map(_.replicas).toVector
+    .filter(replicas => replicas.exists(observers.contains) && replicas.exists(running.contains(_)))
+  val factor = existingAssignmentPartition0.size
+  if (models.isEmpty || placeable(allBrokers, factor, existingAssignmentPartition0).size >= factor) None
+  else Some((existingAssignment.size until numPartitions).map(id => id -> models(id % models.size)).toMap)
+}
+
+// endregion
+
+// region zk-placement/stopped: a topic with an observer can get more partitions while a broker is down
+UPSTREAM.orElse(repeatedAssignments)
+// endregion

@@ -43,8 +43,7 @@ func TestNeverWorseThanStock(t *testing.T) {
 			for _, claim := range slices.Sorted(maps.Keys(stock)) {
 				assert.True(f, patched[claim] || !stock[claim], "only on stock brokers, %s", claim)
 			}
-			f.Logf("of %d claims, %d hold on stock brokers, and %d with the patch",
-				len(stock), lo.Count(lo.Values(stock), true), lo.Count(lo.Values(patched), true))
+			f.Logf("compared %d claims", len(stock))
 		}
 		t.Run("minimal", func(t *testing.T) { compare(framework.StartMinimal(t, usualCluster(mode))) })
 		t.Run("full", func(t *testing.T) {
@@ -82,6 +81,7 @@ func runTrial(f framework.Fixture) map[string]bool {
 		f.Stop(4)
 	}
 	t.write("without an observer")
+	t.addPartitions("without an observer")
 	if hasObserver {
 		f.Restart(4)
 	}

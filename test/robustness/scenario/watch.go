@@ -46,7 +46,10 @@ func watchSoakScenario() Scenario {
 			setUpCycles(p)
 		},
 		SkipReason: func(p Plan) string {
-			return lo.Ternary(p.isMinimal(), "", "the full profile runs these faults in "+Soak)
+			if p.isMinimal() {
+				return ""
+			}
+			return "the full profile runs these faults in " + Soak
 		},
 		Run:   runWatchSoak,
 		Check: checkWatchSoak,
@@ -174,7 +177,10 @@ func (p Plan) hasOnlyObserversOutside(partition history.Partition) bool {
 func checkWatchSoak(e *Evaluation) {
 	e.requireCycles()
 	created := e.History.Marks(createdMark)
-	events := lo.CountValuesBy(e.History.Marks(auditMark), func(event history.Event) string { return event.Mark.Text })
+	events := map[string]int{}
+	for _, event := range e.History.Marks(auditMark) {
+		events[event.Mark.Text]++
+	}
 	e.require("watch has promoted observers, and topics were created", events["promoted"] > 0 && len(created) > 0,
 		"%d topics; audit log: %v", len(created), events)
 

@@ -311,7 +311,10 @@ public class ZooKeeperTest {
         assertEquals(List.of(3L), addPartitions("12345", "124"));
         assertEquals(List.of(3L), addPartitions("12345", "5123"));
         assertEquals(List.of(2L), addPartitions("1245", "134"));
-        assertThrows(InvalidReplicationFactorException.class, () -> addPartitions("1245", "1234"));
+        assertEquals(List.of(3L), addPartitions("1245", "1234"), "a full replica is down");
+        assertEquals(List.of(3L), addPartitions("123", "1234"), "the observer is down");
+        assertThrows(InvalidReplicationFactorException.class, () -> addPartitions("1245", "123"), "as in Kafka");
+        assertThrows(InvalidReplicationFactorException.class, () -> addPartitions("45", "1234"), "nobody could lead");
     }
 
     private void applyObserverIds(String ids) {
