@@ -71,6 +71,9 @@ func copyLibs(lock *versions.Lock, version, dir string) error {
 	if err != nil {
 		return err
 	}
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
 	for _, a := range jars {
 		content, err := os.ReadFile(a.Path)
 		if err != nil {

@@ -427,3 +427,29 @@ func TestStatusUndoesAForgottenPromotion(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusAdvisesNoDemotionBelowTheLayout(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, oneObserver, func(c *incident) {
+		for _, line := range []string{"protect --all", "promote 4", "demote 1 2"} {
+			c.run(exit.Done, line)
+		}
+
+		for _, procedure := range c.status(exit.Failed).Advice {
+			for _, step := range procedure.Steps {
+				assert.NotEqual(c.t, advice.Demote, step.Kind)
+			}
+		}
+	})
+}
+
+func TestPolicyStaysOnWhileWritesDependOnIt(t *testing.T) {
+	withIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, oneObserver, func(c *incident) {
+		c.run(exit.Done, "policy on")
+		c.Kill(2, 3)
+		c.write(1)
+		c.runReadOnly(exit.Refused, "policy off", "broker 4")
+
+		c.Start(2)
+		c.run(exit.Done, "policy off")
+	})
+}

@@ -79,8 +79,9 @@ func NewDemote(env *Env) *cobra.Command {
 	return newChangeCommand(env, o, operate.PlanDemotion, &cobra.Command{
 		Use:   "demote [BROKER]... [--rack RACK] [--topic TOPIC]",
 		Short: "Demote brokers to observers",
-		Long: `Add brokers or racks to the observer list and wait until they have left the ISRs. Writes are not
-interrupted. The command is refused while a partition without automatic promotion needs one of the brokers to
+		Long: `Add brokers or racks to the observer list and wait until they have left the ISRs. Writes can
+pause for a few seconds where the leader changes.
+The command is refused while a partition without automatic promotion needs one of the brokers to
 reach min.insync.replicas. Only the full profile with KRaft stores a rack. Otherwise, --rack lists the
 brokers that are in the rack now.
 

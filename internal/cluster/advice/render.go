@@ -277,7 +277,7 @@ var effectTexts = map[Effect]string{
 	RemovesLagLimit:        "a failover can then lose any amount of data",
 	UnfencesLeaders:        "an isolated leader then acknowledges writes that a failover loses",
 	AcceptsReplicas:        "or add another observer broker; then run status again",
-	RemovesOwnThrottle:     "removes the leftover throttle of this tool; no replica changes",
+	RemovesOwnThrottle:     "removes this throttle, unless a running watch does so first; no replica changes",
 	RemovesForeignThrottle: "another tool set the throttle; use that tool, or kafka-configs.sh",
 
 	OffersMoreLogs:      "gives the election more logs to choose from",

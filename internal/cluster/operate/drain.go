@@ -134,7 +134,7 @@ func (r DrainRequest) remedy(s *kafka.Snapshot, topic string) string {
 	case slices.ContainsFunc(r.Brokers, isObserver):
 		return replace + "take the steps that status shows, and then drain all observers together"
 	}
-	return replace + "demote the broker if it is a promoted observer"
+	return "If the broker is a promoted observer, demote it first. Otherwise, start a new broker and pass it to --to"
 }
 
 // awaits reports whether a resumed drain must wait for the replica. An interrupted drain may have removed an offline

@@ -137,7 +137,7 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 }
 
 // neededDespite returns the brokers that the updates demote although partitions need them to reach min.insync.replicas,
-// and the names of those partitions.
+// and the names of those partitions. Turning automatic promotion off demotes the observers that it has promoted.
 func neededDespite(s *kafka.Snapshot, updates kafka.ConfigUpdates) (brokers []int32, partitions []string) {
 	var disputed []int32
 	if _, changesFiles := updates.File(); changesFiles {
@@ -148,7 +148,10 @@ func neededDespite(s *kafka.Snapshot, updates kafka.ConfigUpdates) (brokers []in
 	after.Observers = s.Observers.With(updates)
 	for p := range health.Partitions(&after) {
 		demoted := lo.Filter(p.Replicas, func(b int32, _ int) bool {
-			return p.IsObserver(b) && (!s.Observer(p.Topic, p.Partition, b) || slices.Contains(disputed, b))
+			before := p
+			before.Snapshot = s
+			isPromoted := !s.Observer(p.Topic, p.Partition, b) || p.InISR(b) && before.AutoPromotes()
+			return p.IsObserver(b) && (isPromoted || slices.Contains(disputed, b))
 		})
 		if len(demoted) > 0 && p.AwaitsPromotion() {
 			brokers = lo.Union(brokers, demoted)

@@ -59,7 +59,7 @@ func PlanSettings(s *kafka.Snapshot, topics []string, r SettingsRequest) (safety
 		}
 	}
 	ForgetUndonePromotions(s, updates)
-	return safety.Plan{Config: updates}, CheckRepair(s, updates)
+	return safety.Plan{Config: updates}, cmp.Or(CheckRepair(s, updates), checkDemotion(s, updates))
 }
 
 func (r SettingsRequest) check(s *kafka.Snapshot) error {

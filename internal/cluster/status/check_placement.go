@@ -192,8 +192,10 @@ func demoteFormerObservers(f *facts) []advice.Step {
 		}
 		counts := f.planner.ShapeOf(t).Counts()
 		for _, p := range t.Partitions[:f.planner.Shaped(t)] {
+			full := lo.CountBy(p.Replicas, func(id int32) bool { return !s.Listed(t.Name, id) })
+			hasSurplus := len(p.Replicas) == counts.Total() && full > counts.Full
 			for position, id := range p.Replicas {
-				if len(p.Replicas) == counts.Total() && position >= counts.Full && !s.Listed(t.Name, id) {
+				if hasSurplus && position >= counts.Full && !s.Listed(t.Name, id) {
 					votes[id]++
 				} else {
 					votes[id]--
@@ -234,6 +236,9 @@ func checkLayoutDrift(f *facts) *Finding {
 	finding.explain("Drift from the layout in %s: %s.", textutil.JoinFirst(drift.Partitions), strings.Join(kinds, "; "))
 	if drift.Unmet != "" {
 		finding.Advice = undoPromotion(f, drift.Topics)
+		if len(finding.Advice) > 0 {
+			finding.explain("That is expected while an observer is promoted.")
+		}
 		return finding.explain("The layout cannot be restored: %s. 'protect --replicas N --count N' changes it.", drift.Unmet)
 	}
 

@@ -127,6 +127,9 @@ func checkRestartLosesQuorum(f *facts, ids []int32) *Finding {
 		return nil
 	case f.snapshot.Quorum == nil:
 		return new(Finding).explain("The controller quorum is %s.", f.Quorum.State)
+	case len(f.snapshot.Quorum.Voters) < 3:
+		return new(Finding).explain("The controller quorum would be lost. With fewer than three controllers, waiting " +
+			"does not help. Add controllers, or accept that no leader or ISR can change during the restart.")
 	}
 	return new(Finding).explain("The controller quorum would be lost.")
 }

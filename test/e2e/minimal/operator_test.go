@@ -96,7 +96,8 @@ func (o *operator) follow(page, section string) {
 			require.NoError(o, err, "%s\n%s", c.words, out)
 			require.NotRegexp(o, `Error|Exception`, out) // some tools exit with 0 after an error
 		case c.words[last] == "&":
-			args := append(o.environment(c.words[1:last]), "--listen", "127.0.0.1:0")
+			// The daemon has a log of its own.
+			args := append(o.environment(lo.Without(c.words[1:last], ">watch.log")), "--listen", "127.0.0.1:0")
 			if *cooldown > 0 {
 				args = append(args, "--cooldown", cooldown.String())
 			}
