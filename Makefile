@@ -56,7 +56,7 @@ test:
 	$(GO) run ./ci/stock prefetch '$(VERSION)'
 	$(WITH_GO) ci/test test $(ARGS)
 
-## test-ci: what CI adds: the tutorial, simulated incidents, six cluster tests, the tests of the lab, and tests that need root
+## test-ci: what CI adds: the tutorial, simulated incidents, a few cluster tests, the tests of the lab, and tests that need root
 test-ci:
 	$(call install-for-tests,tests containers promtool)
 	$(WITH_GO) ci/test ci $(ARGS)

@@ -43,7 +43,8 @@ func NoteElection(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
 	}
 
 	var content any
-	if e.Offline = e.Awaited(s); len(e.Offline) > 0 {
+	e.Offline = e.Awaited(s)
+	if len(e.Offline) > 0 {
 		content = e
 	}
 	addNote(s, updates, ElectionNote, content)

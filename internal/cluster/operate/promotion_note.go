@@ -20,7 +20,7 @@ const promotionsNote = "promotions"
 type Promotions struct {
 	// Lists maps each scope to the brokers that were on its observer list before the first promotion.
 	Lists map[string][]int32 `json:"lists,omitempty"`
-	// Policies has the scopes in which watch has turned automatic promotion on.
+	// Policies lists the scopes in which watch has turned automatic promotion on.
 	Policies []string `json:"policies,omitempty"`
 }
 
@@ -104,7 +104,8 @@ func ForgetUndonePromotions(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
 // store adds the note to the updates.
 func (p Promotions) store(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
 	var content any
-	if p = p.inEffect(s, new(s.Observers.With(updates))); len(p.Lists)+len(p.Policies) > 0 {
+	p = p.inEffect(s, new(s.Observers.With(updates)))
+	if len(p.Lists)+len(p.Policies) > 0 {
 		content = p
 	}
 	addNote(s, updates, promotionsNote, content)

@@ -115,7 +115,8 @@ func checkUnprotected(f *facts) *Finding {
 			subject("Observer", cordoned, "is", "are"), kafka.CordonedKey)
 	}
 
-	if finding.Advice = demoteFormerObservers(f); len(finding.Advice) > 0 {
+	finding.Advice = demoteFormerObservers(f)
+	if len(finding.Advice) > 0 {
 		return finding
 	}
 	switch unlisted := slices.DeleteFunc(slices.Clone(topics), f.listsBroker); {
