@@ -12,8 +12,6 @@ anchors:
   in: ["class ReplicaManager(", "def shouldLeaderThrottle("]
   at: "!isReplicaInSync &&"
   replace: quota.isQuotaExceeded
-- hunk: isr/list
-  after: "def startup("
 - hunk: isr-eviction
   after: "onlinePartition(topicPartition).foreach(_.maybeShrinkIsr())"
 - hunk: lease-commit

@@ -35,9 +35,6 @@ anchors:
   at: ".setElection(PartitionChangeBuilder.Election.PREFERRED)"
   replace: .setElection
   older: [{releases: "<3.7", from: ".setElection(", to: "builder.setElection("}]
-- hunk: isr/list
-  in: "private ReplicationControlManager("
-  after: "this.snapshotRegistry = snapshotRegistry;"
 - hunk: isr-check
   in: "private Errors validateAlterPartitionData("
   before: "if (!ineligibleReplicas.isEmpty("

@@ -31,7 +31,8 @@ layers:
     before it starts replica fetchers. The KRaft controller reads it from
     its own state, because the published image can lag behind. Invalid keys
     and values are rejected, as are legacy AlterConfigs requests that would
-    delete them by accident.
+    delete them by accident. If an invalid list is stored anyway, a running
+    node keeps the previous one, and a starting node exits.
 
     By default, the leader admits an observer only if the other replicas are
     fewer than min.insync.replicas. With observer.promotion, it also does so
@@ -59,6 +60,7 @@ layers:
   - config
   - config-check
   - config-type
+  - startup
   - controller-config
   - isr
   - isr-admission
@@ -81,6 +83,7 @@ layers:
   - reassignment-cancel
   - zk-config
   - zk-config-check
+  - zk-startup
   - zk-placement
   - zk-initial-isr
   - zk-notify

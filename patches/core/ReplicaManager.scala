@@ -3,10 +3,6 @@
 
 // Layer: observers
 
-// region isr/list: read observer.ids at startup, so that the broker has a valid list if the file is damaged later
-ObserverReplicas.ofCluster()
-// endregion
-
 // region isr-eviction: periodically remove unneeded observers from the ISR, and make observers resign as leaders
 onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 // endregion

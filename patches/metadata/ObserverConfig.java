@@ -37,7 +37,7 @@ public final class ObserverConfig {
         Pattern.compile("observer\\.(?:topic\\.([\\w.-]{1,249})\\.)?(" + SETTINGS.replace(".", "\\.") + ")");
 
     /** The configuration that this node has applied. The KRaft controller uses its own copy, which can be newer. */
-    private static volatile ObserverConfig current = new ObserverConfig(Collections.emptyMap(), null);
+    static volatile ObserverConfig current = new ObserverConfig(Collections.emptyMap(), null);
 
     /** The valid settings, by topic or DEFAULTS. */
     private final Map<String, Map<Setting, String>> scopes;
@@ -48,6 +48,8 @@ public final class ObserverConfig {
     final Map<Integer, BrokerRegistration> brokers;
     /** All cluster defaults. */
     final Map<String, String> configs;
+    /** The stored lists and policies that are invalid. */
+    final Map<String, String> invalid = new HashMap<>();
 
     /**
      * An unpatched controller may have accepted anything. Invalid keys are ignored, and a setting with an invalid value
@@ -63,14 +65,17 @@ public final class ObserverConfig {
         used = EnumSet.noneOf(Setting.class);
         configs.forEach((key, stored) -> {
             Matcher parts = KEY.matcher(key);
-            if (!parts.matches()) return;
+            if (!parts.matches() || brokers == null && requiresKRaft(parts)) return;
             Setting setting = Setting.of(parts.group(2));
-            String value = setting.problem(stored) == null ? stored
-                : current.scopes.getOrDefault(scopeOf(parts), Collections.emptyMap()).get(setting);
-            if (value != null && problem(key, value, brokers != null) == null) {
-                scopes.computeIfAbsent(scopeOf(parts), name -> new EnumMap<>(Setting.class)).put(setting, value);
-                if (!value.equals(String.valueOf(ObserverSettings.OFF))) used.add(setting);
+            String value = stored;
+            if (setting.problem(stored) != null) {
+                if (setting.decidesRoles()) invalid.put(key, stored);
+                value = current.scopes.getOrDefault(scopeOf(parts), Collections.emptyMap()).get(setting);
             }
+            if (value == null) return;
+
+            scopes.computeIfAbsent(scopeOf(parts), name -> new EnumMap<>(Setting.class)).put(setting, value);
+            if (!value.equals(String.valueOf(ObserverSettings.OFF))) used.add(setting);
         });
     }
 
@@ -79,6 +84,7 @@ public final class ObserverConfig {
         configs = parsed.configs;
         scopes = parsed.scopes;
         used = parsed.used;
+        invalid.putAll(parsed.invalid);
     }
 
     public static ObserverConfig current() {
@@ -198,9 +204,11 @@ public final class ObserverConfig {
 
         Matcher parts = KEY.matcher(key);
         if (!parts.matches()) return "Unknown key; expected observer.[topic.NAME.]{" + SETTINGS + "}";
-        Setting setting = Setting.of(parts.group(2));
-        boolean isOverride = parts.group(1) != null;
-        if (!kraft && (isOverride || !setting.worksWithZooKeeper())) return "Requires KRaft";
-        return setting.problem(value);
+        if (!kraft && requiresKRaft(parts)) return "Requires KRaft";
+        return Setting.of(parts.group(2)).problem(value);
+    }
+
+    private static boolean requiresKRaft(Matcher key) {
+        return !scopeOf(key).equals(DEFAULTS) || !Setting.of(key.group(2)).worksWithZooKeeper();
     }
 }

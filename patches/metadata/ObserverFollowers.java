@@ -80,7 +80,7 @@ final class ObserverFollowers {
 
     /** Returns the replicas to which a partition with observers would fail over if the leader's site were lost. */
     private static int[] remoteCopies(ObserverRoles roles, int leaderId) {
-        int[] observers = roles.observers();
+        int[] observers = roles.observers;
         int[] inStandbyRacks = Arrays.stream(observers)
             .filter(id -> !roles.topic.isBesideFullReplica(roles, id))
             .toArray();

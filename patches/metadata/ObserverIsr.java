@@ -49,17 +49,17 @@ public class ObserverIsr {
         if (roles.isObserver(follower) || !isInOutage) return;
 
         heldUntilMs = holdUntilMs;
-        held = roles.observers();
+        held = roles.observers;
     }
 
     /** Returns the followers to demote: all observers in the ISR, once it is large enough without them. */
     public int[] surplus(ObserverRoles roles, long nowMs) {
         int fullReplicas = countFullInIsr(roles, id -> id == leaderId || leader.isCaughtUp(id));
-        boolean isHeld = Arrays.equals(held, roles.observers()) && nowMs < heldUntilMs;
+        boolean isHeld = Arrays.equals(held, roles.observers) && nowMs < heldUntilMs;
         int needed = Math.max(leader.minIsr(), roles.wantedIsrSize(leader.minIsr()));
         if (isHeld || fullReplicas < needed) return Replicas.NONE;
 
-        return Arrays.stream(roles.observers()).filter(id -> id != leaderId && leader.isInIsr(id)).toArray();
+        return Arrays.stream(roles.observers).filter(id -> id != leaderId && leader.isInIsr(id)).toArray();
     }
 
     /** Whether this leader is an observer that should step down. Any AlterPartition request triggers the election. */

@@ -23,7 +23,7 @@ public final class ObserverPromotion extends ObserverIsr {
     /** Whether the ISR has fewer full replicas than wanted. This runs on every observer fetch, so it must be cheap. */
     private boolean lacksFullReplicas(ObserverRoles roles) {
         int fullReplicas = leader.isrSize();
-        for (int observer : roles.observers()) {
+        for (int observer : roles.observers) {
             if (leader.isInIsr(observer)) fullReplicas--;
         }
         return fullReplicas < roles.wantedIsrSize(leader.minIsr());

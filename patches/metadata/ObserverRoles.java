@@ -23,7 +23,8 @@ public final class ObserverRoles {
     final int[] removing;
     /** The assignment before the ongoing reassignment, if there is one. */
     final int[] before;
-    private final int[] observers;
+    /** Callers must not modify this array. */
+    public final int[] observers;
     private final boolean keepsFullReplica;
     /** The number of full replicas before and after the ongoing reassignment, if there is one. */
     private final int fullBefore;
@@ -46,11 +47,6 @@ public final class ObserverRoles {
 
     public ObserverRoles(ObserverReplicas topic, List<Integer> replicas, List<Integer> adding, List<Integer> removing) {
         this(topic, Replicas.toArray(replicas), Replicas.toArray(adding), Replicas.toArray(removing));
-    }
-
-    /** The caller must not modify the result. */
-    public int[] observers() {
-        return observers;
     }
 
     public boolean isObserver(int brokerId) {

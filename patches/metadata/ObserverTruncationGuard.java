@@ -175,7 +175,7 @@ public final class ObserverTruncationGuard {
 
     /** Whether the replica must keep its log if saving fails. If false, it truncates as in unpatched Kafka. */
     public boolean mustSave(ObserverRoles roles) {
-        return roles.observers().length > 0 || isRecoveryOpen(roles.topic.config);
+        return roles.observers.length > 0 || isRecoveryOpen(roles.topic.config);
     }
 
     /** Call when the leader has answered a fetch without an error. */

@@ -22,7 +22,7 @@ observers.preferredLeader(targetReplicas)
 // region reassignment: a reassignment does not wait for existing observers, unless writes will depend on them
 if (reassignmentReplicas.isReassignmentInProgress()) {
     ObserverRoles roles = new ObserverRoles(observers, targetReplicas, targetAdding, targetRemoving);
-    reassignmentReplicas.setNotAwaited(roles.observersNotAwaited(minISR));
+    reassignmentReplicas.notAwaited = roles.observersNotAwaited(minISR);
 }
 // endregion
 

@@ -2,11 +2,7 @@
 // Hunks for upstream's PartitionReassignmentReplicas.java; see anchors/PartitionReassignmentReplicas.yaml.
 
 // region reassignment: the observers that need not join the ISR for the reassignment to complete
-private List<Integer> notAwaited = new ArrayList<>();
-
-void setNotAwaited(List<Integer> notAwaited) {
-    this.notAwaited = notAwaited;
-}
+List<Integer> notAwaited = new ArrayList<>();
 
 // endregion
 

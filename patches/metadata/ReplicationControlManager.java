@@ -26,10 +26,6 @@ builder.setObservers(observers(topics.get(tp.topicId()).name));
 .setObservers(observers(topic.name))UPSTREAM
 // endregion
 
-// region isr/list: read observer.ids at startup, even on a standby, in case the file is damaged later
-ObserverReplicas.ofCluster();
-// endregion
-
 // region isr-check: an observer joins the ISR only if the controller's observer.ids file allows it too
 if (ObserverProposal.rejects(partitionData.newIsrWithEpochs(), partition, observers(topic.name))) {
     return INELIGIBLE_REPLICA;
@@ -107,8 +103,6 @@ replicaPlacer(topic.name())
 
 // region elr-index: Kafka leaves stale ELR entries, which block broker registration after a topic deletion
 if (numRemoved > 0) {
-    for (int brokerId : clusterControl.brokerRegistrations().keySet()) {
-        brokersToElrs.removeTopicEntryForBroker(topic.id, brokerId);
-    }
+    clusterControl.brokerRegistrations().keySet().forEach(id -> brokersToElrs.removeTopicEntryForBroker(topic.id, id));
 }
 // endregion

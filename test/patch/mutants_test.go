@@ -65,6 +65,7 @@ var mutants = map[build][]mutant{
 		{hook: "isr-prompt-eviction", test: "PartitionTest#aSurplusObserverLeavesAtItsNextFetch"},
 		{hook: "config-type", test: "NodeTest#observerConfigsHaveAType"},
 		{hook: "config-check", test: "ControllerTest#invalidConfigsAreRejected"},
+		{hook: "startup", test: "NodeTest#onlyAStartingNodeExitsOnAnInvalidValue"},
 		{hook: "config", test: "NodeTest#theObserversAreKnownBeforeThePartitions"},
 		{
 			hook: "controller-config",
@@ -155,6 +156,7 @@ var mutants = map[build][]mutant{
 	minimal(zooKeeperVersion): {
 		{hook: "zk-config", test: "ZooKeeperTest#clusterDefaultsSelectTheObservers"},
 		{hook: "zk-config-check", test: "ZooKeeperTest#invalidConfigsAreRejected"},
+		{hook: "zk-startup", test: "ZooKeeperTest#aBrokerDoesNotStartWithAnInvalidList"},
 		{hook: "zk-handover", test: "ZooKeeperTest#anObserverHandsOverLeadership"},
 		{hook: "zk-initial-isr", test: "ZooKeeperTest#theInitialIsrExcludesObservers"},
 		{

@@ -230,7 +230,7 @@ type Observers struct {
 	// Invalid maps the stored keys that brokers ignore to the reason.
 	Invalid map[string]string
 	// Ambiguous lists the sorted keys of Invalid that hold a list or a promotion policy. A node keeps the last valid value
-	// of such a key until it restarts, and does not report that value, so the roles of the replicas are unknown.
+	// of such a key while it runs, and does not report that value, so the roles of the replicas are unknown.
 	Ambiguous []string
 	// Files maps each responsive, patched broker to the list in its observer.ids file. It is empty if no broker has such a
 	// file. The files of dedicated controllers cannot be read.

@@ -62,7 +62,7 @@ func CheckRepair(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
 		return nil
 	}
 	key := o.Ambiguous[0]
-	return advice.Refusef("%w, because %q is invalid: %s. Each node keeps the last valid value until it restarts. "+
+	return advice.Refusef("%w, because %q is invalid: %s. Running nodes keep the last valid value. "+
 		"Repair it with %s", ErrAmbiguous, key+"="+o.Configs[key], o.Invalid[key], RepairStep(s))
 }
 

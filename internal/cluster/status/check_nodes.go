@@ -71,7 +71,7 @@ func checkRolesAmbiguous(f *facts) *Finding {
 	for _, key := range o.Ambiguous {
 		finding.explain("%q is invalid: %s.", key+"="+o.Configs[key], o.Invalid[key])
 	}
-	return finding.explain("Each node keeps the last valid value until it restarts, so the observers are unknown.")
+	return finding.explain("The observers are unknown. Running nodes keep the last valid value, and no node can start.")
 }
 
 func checkSnapshotIncomplete(f *facts) *Finding {

@@ -5,6 +5,7 @@ import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.config.ConfigResource;
 
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.Set;
 
@@ -23,6 +24,8 @@ public final class ObserverConfig {
     /** Null while no list is stored, so that the observer.ids file applies. */
     final Set<Integer> brokerIds;
     final String promotion;
+    /** The stored list and policy, if they are invalid. */
+    final Map<String, String> invalid = new HashMap<>();
 
     /**
      * An unpatched controller may have accepted anything. A setting with an invalid value keeps the value that this
@@ -33,11 +36,13 @@ public final class ObserverConfig {
     public ObserverConfig(Map<String, String> configs) {
         this.configs = configs;
         String list = configs.get(BROKER_IDS);
-        if (list == null) brokerIds = null;
-        else brokerIds = problem(BROKER_IDS, list) == null ? ObserverList.parseIds(list) : current.brokerIds;
-
         String policy = configs.getOrDefault(PROMOTION, "none");
-        promotion = problem(PROMOTION, policy) == null ? policy : current.promotion;
+        if (list != null && problem(BROKER_IDS, list) != null) invalid.put(BROKER_IDS, list);
+        if (problem(PROMOTION, policy) != null) invalid.put(PROMOTION, policy);
+
+        if (list == null) brokerIds = null;
+        else brokerIds = invalid.containsKey(BROKER_IDS) ? current.brokerIds : ObserverList.parseIds(list);
+        promotion = invalid.containsKey(PROMOTION) ? current.promotion : policy;
     }
 
     /** Replaces this node's current configuration. The map must be an immutable snapshot. brokers is unused. */

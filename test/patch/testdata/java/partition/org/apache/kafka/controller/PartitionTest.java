@@ -376,7 +376,7 @@ public class PartitionTest extends PartitionFixture {
         checkIsr();
         assertEquals(List.of(), proposals());
         assertFalse(partition().isCaughtUpObserver(104));
-        assertTrue(partition().observerRoles().observers().length == 0);
+        assertTrue(partition().observerRoles().observers.length == 0);
     }
 
     @ParameterizedTest

@@ -123,7 +123,7 @@ class ConfigTest {
     }
 
     @Test
-    void aNodeThatStartsWithAnInvalidValueIgnoresTheKey() {
+    void aNodeThatIsForcedToStartIgnoresAnInvalidValue() {
         configure(Map.of(IDS, "5;6", PROMOTION, "on"));
         assertTrue(ObserverReplicas.of("foo").fromFile);
         assertEquals("none", ObserverReplicas.of("foo").promotion);
