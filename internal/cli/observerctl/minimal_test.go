@@ -453,3 +453,26 @@ func TestPolicyStaysOnWhileWritesDependOnIt(t *testing.T) {
 		c.run(exit.Done, "policy off")
 	})
 }
+
+func TestWatchKeepsThePolicyThatAnOperatorHasConfirmed(t *testing.T) {
+	for name, delay := range map[string]time.Duration{"before the scan": 0, "between its two checks": time.Second} {
+		t.Run(name, func(t *testing.T) {
+			withOneObserver(t, func(c console) {
+				c.CreateTopic("narrow", 1, []int32{1, 2, 4}) // loses its leader, so watch turns the policy on
+				c.run(exit.Done, "protect narrow --replicas 2")
+				c.Write("narrow", 1)
+				state := c.t.TempDir()
+				c.Kill(1, 2)
+				c.scanOnce(state)
+				require.Contains(c.t, c.Defaults(), "observer.promotion")
+				c.Start(1, 2)
+
+				time.AfterFunc(time.Hour+delay, func() { c.run(exit.Done, "policy on") })
+				<-time.After(time.Hour + time.Second/2)
+				c.scanOnce(state)
+				c.scanOnce(state)
+				require.Equal(c.t, string(kafka.UnderMinISR), c.Defaults()["observer.promotion"])
+			})
+		})
+	}
+}

@@ -33,6 +33,13 @@ func LoadPromotions(s *kafka.Snapshot) (Promotions, error) {
 	return stored.inEffect(s, &s.Observers), nil
 }
 
+// TemporaryPolicies returns the keys of the policies that watch has turned on, and that no operator has set since.
+// Without a readable note there are none, so that a policy stays on in case of doubt.
+func TemporaryPolicies(s *kafka.Snapshot) []string {
+	p, _ := LoadPromotions(s)
+	return lo.Map(p.Policies, func(scope string, _ int) string { return kafka.SettingPromotion.Key(scope) })
+}
+
 // inEffect omits what the settings have undone. It also omits a list to which an operator has added other brokers,
 // because that operator has chosen new roles.
 func (p Promotions) inEffect(s *kafka.Snapshot, settings *kafka.Observers) (kept Promotions) {

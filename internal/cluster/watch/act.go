@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -155,6 +156,9 @@ func (w *Watcher) checkSettings(ctx context.Context, s *kafka.Snapshot) error {
 		return err
 	}
 	if latest.Observers.Unknown || !kafka.SameSettings(latest.Observers.Configs, s.Observers.Configs) {
+		return errObsolete
+	}
+	if !slices.Equal(operate.TemporaryPolicies(latest), operate.TemporaryPolicies(s)) {
 		return errObsolete
 	}
 	return nil

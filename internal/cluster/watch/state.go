@@ -179,18 +179,28 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 func (st state) release(s *kafka.Snapshot) (_ state, events []event) {
 	config := s.Observers
 	for i, a := range slices.Backward(st.Promotions) {
-		if config.Reflects(a.Updates) {
+		isInEffect := config.Reflects(a.Updates)
+		if isInEffect && !isAdopted(s, a) {
 			config = config.With(a.Previous)
 			continue
 		}
 		st.Promotions = slices.Delete(slices.Clone(st.Promotions), i, i+1)
 		st.Unconfirmed = withoutBroker(st.Unconfirmed, a.Broker)
-		st.Overridden = append(slices.Clip(st.Overridden), a.Broker)
-		a.Reason = "somebody else has changed the observer list"
+		a.Reason = "the policy is no longer marked as temporary"
+		if !isInEffect {
+			st.Overridden = append(slices.Clip(st.Overridden), a.Broker)
+			a.Reason = "somebody else has changed the observer list"
+		}
 		events = append(events, event{name: eventReleased, action: a})
 	}
 	st.Overridden = slices.DeleteFunc(slices.Clone(st.Overridden), func(b int32) bool { return !inIncident(s, b) })
 	return st, events
+}
+
+// isAdopted reports whether an operator has also asked for a policy that the promotion has turned on.
+func isAdopted(s *kafka.Snapshot, promotion action) bool {
+	others := lo.Without(lo.Keys(promotion.Updates), operate.TemporaryPolicies(s)...)
+	return slices.ContainsFunc(others, func(key string) bool { return kafka.SettingOf(key) == kafka.SettingPromotion })
 }
 
 // confirm returns the events "promoted" and "demoted" for the actions that have changed the ISRs.
