@@ -136,3 +136,16 @@ func TestNoCommandStopsWritesThroughTheBound(t *testing.T) {
 		c.runReadOnly(exit.Refused, "demote 2 --yes", "stop writes")
 	})
 }
+
+func TestResetKeepsAnOverrideWhileWritesDependOnIt(t *testing.T) {
+	for _, override := range []string{"policy on --topic orders", "promote 4 --topic orders"} {
+		withOneObserver(t, func(c console) {
+			c.run(exit.Done, override)
+			c.Kill(2, 3)
+			c.runReadOnly(exit.Refused, "policy reset --topic orders", "broker 4")
+
+			c.Start(2)
+			c.run(exit.Done, "policy reset --topic orders")
+		})
+	}
+}

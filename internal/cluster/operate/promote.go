@@ -249,10 +249,16 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 				"surrounding spaces; specify the brokers by ID", e.After)
 		}
 	}
-	if len(s.Observers.Ambiguous) > 0 { // the brokers may be observers already, and an outage must not block the repair
-		return c, nil
+	return c, checkDemotionUnlessRepair(s, c.Updates)
+}
+
+// checkDemotionUnlessRepair is like [checkDemotion], but accepts anything while a list or a policy is invalid. The
+// brokers may then be observers already, and an outage must not block the repair.
+func checkDemotionUnlessRepair(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
+	if len(s.Observers.Ambiguous) > 0 {
+		return nil
 	}
-	return c, checkDemotion(s, c.Updates)
+	return checkDemotion(s, updates)
 }
 
 // list adds the selected brokers to the topic's observer list. Adding a rack removes the IDs of its brokers.
@@ -376,7 +382,7 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 			c.note("No default list is stored, so the observer.ids files apply.")
 		}
 	}
-	return c, nil
+	return c, checkDemotionUnlessRepair(s, c.Updates)
 }
 
 // CheckTopics returns an error unless the observer configuration is readable, and can have overrides for the topics.
