@@ -1,6 +1,7 @@
 package observerctl_test
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -60,13 +61,18 @@ func TestDrainTheLastObserver(t *testing.T) {
 }
 
 func TestAnInterruptedDrainOfTheLastObserver(t *testing.T) {
-	for n, crashed := int32(1), true; crashed && !t.Failed(); n++ {
-		withOneObserver(t, func(c console) {
-			crashed = c.crash("drain 4", n)
-			c.run(exit.Done, "drain 4")
-			c.requireReplicas("orders", 1, 2, 3)
-			require.Empty(c.t, c.Defaults())
-		})
+	for _, full := range []int{3, 2} {
+		for n, crashed := int32(1), true; crashed && !t.Failed(); n++ {
+			withOneObserver(t, func(c console) {
+				if full != 3 {
+					c.run(exit.Done, fmt.Sprint("protect --all --replicas ", full))
+				}
+				crashed = c.crash("drain 4", n)
+				c.run(exit.Done, "drain 4")
+				c.requireReplicas("orders", oneObserver[:full]...)
+				require.Empty(c.t, c.Defaults())
+			})
+		}
 	}
 }
 

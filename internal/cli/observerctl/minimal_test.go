@@ -476,3 +476,18 @@ func TestWatchKeepsThePolicyThatAnOperatorHasConfirmed(t *testing.T) {
 		})
 	}
 }
+
+func TestStatusRecognizesAPromotedObserverAfterADrain(t *testing.T) {
+	for _, drain := range []string{"drain 2 3 --to 5,6", "drain 1 2 --to 5,6"} {
+		withConsole(t, "a a a a a a", func(c console) {
+			c.CreateTopic("orders", 3, []int32{1, 2, 3})
+			for _, line := range []string{"protect --all --observer 4", "promote 4", drain} {
+				c.run(exit.Done, line)
+			}
+
+			procedures := c.status(exit.Failed).Advice
+			require.Len(c.t, procedures, 1)
+			require.Equal(c.t, []string{"demote", "4"}, procedures[0].Steps[0].Args(advice.Connection{}))
+		})
+	}
+}

@@ -75,6 +75,7 @@ func PlanDrain(s *kafka.Snapshot, r DrainRequest) (Reassignment, error) {
 		}
 		planner.Default = nil
 		clear(planner.Shapes)
+		r.keepFullCounts(s, planner, shapes)
 	}
 
 	var assignments []layout.Assignment
@@ -162,7 +163,21 @@ func replaceLeaving(p health.Partition, planner *layout.Planner) ([]int32, error
 	if !byRoleAfter.Covers(byRoleBefore) || after < before {
 		return nil, fmt.Errorf("too few racks: %v would span fewer racks than %v", to, from)
 	}
-	return to, nil
+	return promotedLast(p, planner, to), nil
+}
+
+// promotedLast keeps promoted observers behind the other full replicas in the new assignment. After a manual promotion,
+// only that position shows which broker to demote.
+func promotedLast(p health.Partition, planner *layout.Planner, to []int32) []int32 {
+	from := p.Target()
+	first := planner.FirstObserver(p.Topic)
+	if int(p.ID) >= planner.Shaped(p.Topic) || first >= len(from) || slices.ContainsFunc(from[:first], p.Lists) {
+		return to
+	}
+	last, others := lo.FilterReject(to, func(id int32, _ int) bool {
+		return p.Lists(id) || slices.Contains(from[first:], id)
+	})
+	return append(others, last...)
 }
 
 func (r DrainRequest) check(s *kafka.Snapshot) error {

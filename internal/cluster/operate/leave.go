@@ -46,6 +46,19 @@ func (r DrainRequest) drainsObserver(s *kafka.Snapshot) bool {
 	return slices.ContainsFunc(r.Brokers, func(id int32) bool { return s.Observers.Union().Contains(s.Broker(id)) })
 }
 
+// keepFullCounts stores the number of full replicas of each topic that is still on the brokers, if a resumed drain
+// would derive a different number. shapes maps the topics to the shapes that the drain has removed from the layout.
+func (r DrainRequest) keepFullCounts(s *kafka.Snapshot, planner *layout.Planner, shapes map[string]layout.Shape) {
+	for i := range s.Topics {
+		t := &s.Topics[i]
+		full := shapes[t.Name].Counts().Full
+		moves := slices.ContainsFunc(t.Partitions, func(p kafka.Partition) bool { return lo.Some(p.Replicas, r.Brokers) })
+		if moves && planner.ShapeOf(t).Counts().Full != full {
+			planner.Set(t, layout.Shape{Replicas: layout.AnyRack(full), Exact: true})
+		}
+	}
+}
+
 // withoutObservers returns the partition's assignment once the last observers are drained. An observer is replaced by a
 // full replica only if the partition has fewer of those than it should.
 func withoutObservers(p health.Partition, pool layout.Pool, shape layout.Shape) ([]int32, error) {
