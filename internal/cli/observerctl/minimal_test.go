@@ -491,3 +491,15 @@ func TestStatusRecognizesAPromotedObserverAfterADrain(t *testing.T) {
 		})
 	}
 }
+
+func TestStatusUndoesAMistakenDemotion(t *testing.T) {
+	withOneObserver(t, func(c console) {
+		c.run(exit.Done, "demote 3")
+
+		procedures := c.status(exit.Failed).Advice
+		require.Len(c.t, procedures, 1)
+		require.Equal(c.t, []string{"promote", "3"}, procedures[0].Steps[0].Args(advice.Connection{}))
+		c.run(exit.Done, "promote 3")
+		c.status(exit.Done)
+	})
+}

@@ -56,6 +56,7 @@ const (
 	IfCopyTooSlow          Condition = "if-copy-too-slow"
 	IfTopicsDeleted        Condition = "if-topics-deleted"
 	IfMeantToObserve       Condition = "if-meant-to-observe"
+	IfDemotedByMistake     Condition = "if-demoted-by-mistake"
 	AfterDirectoryRepair   Condition = "after-directory-repair"
 	AfterSettingRack       Condition = "after-setting-rack"
 	AfterClearingOldSite   Condition = "after-clearing-old-site"

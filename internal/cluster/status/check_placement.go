@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
 
@@ -239,6 +240,8 @@ func checkLayoutDrift(f *facts) *Finding {
 		finding.Advice = undoPromotion(f, drift.Topics)
 		if len(finding.Advice) > 0 {
 			finding.explain("That is expected while an observer is promoted.")
+		} else {
+			finding.Advice = undoDemotion(f, drift.Topics)
 		}
 		return finding.explain("The layout cannot be restored: %s. 'protect --replicas N --count N' changes it.", drift.Unmet)
 	}
@@ -248,6 +251,38 @@ func checkLayoutDrift(f *facts) *Finding {
 		targets = f.topicsToProtect()
 	}
 	return finding.advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
+}
+
+// undoDemotion advises promoting the brokers on the default list that are observers in place of full replicas. It
+// advises nothing unless the original observers are still listed, because the operator may be moving to their site.
+func undoDemotion(f *facts, topics []string) []advice.Step {
+	s := f.snapshot
+	var demoted []int32
+	for _, topic := range topics {
+		t := s.Topic(topic)
+		counts := f.planner.ShapeOf(t).Counts()
+		for _, p := range health.PartitionsOf(s, t)[:f.planner.Shaped(t)] {
+			keepsObservers := len(p.Replicas) == counts.Total() && lo.EveryBy(p.Replicas[counts.Full:], p.Lists)
+			if !keepsObservers {
+				return nil
+			}
+			listed := lo.Filter(p.Replicas[:counts.Full], func(id int32, _ int) bool { return p.Lists(id) })
+			demoted = sortedUnion(demoted, listed)
+		}
+	}
+
+	if len(demoted) == 0 {
+		return nil
+	}
+	request := operate.Request{Brokers: demoted, DefaultOnly: len(s.Observers.Overrides()) > 0}
+	change, err := operate.PlanPromotion(s, request)
+	hasOwnList := slices.ContainsFunc(topics, func(topic string) bool { return s.Observers.Own(topic).List.Stored })
+	if err != nil || hasOwnList || len(safety.Losses(s, safety.Plan{Config: change.Updates})) > 0 {
+		return nil
+	}
+	step := request.Step(advice.Promote)
+	step.Forecast.Condition = advice.IfDemotedByMistake
+	return []advice.Step{step}
 }
 
 // undoPromotion advises demoting a broker that is a full replica in place of an observer, as after the promotion of one
