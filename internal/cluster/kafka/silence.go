@@ -29,6 +29,9 @@ func (c *Client) onFencing(ctx context.Context, brokers []int32, fenced func()) 
 					fenced()
 					return
 				}
+				if err == nil && resp.ThrottleMillis > 0 {
+					return // polling would use up the quota for which the inspection is waiting
+				}
 			}
 		}()
 	}
