@@ -503,3 +503,9 @@ func TestStatusUndoesAMistakenDemotion(t *testing.T) {
 		c.status(exit.Done)
 	})
 }
+
+func TestPromoteSaysThatABrokerIsNoObserver(t *testing.T) {
+	withOneObserver(t, func(c console) {
+		c.runReadOnly(exit.Done, "promote 3 --dry-run", "Not on the observer list: broker 3")
+	})
+}

@@ -277,7 +277,7 @@ var effectTexts = map[Effect]string{
 	RemovesLagLimit:        "a failover can then lose any amount of data",
 	UnfencesLeaders:        "an isolated leader then acknowledges writes that a failover loses",
 	AcceptsReplicas:        "or add another observer broker; then run status again",
-	RemovesOwnThrottle:     "removes this throttle, unless a running watch does so first; no replica changes",
+	RemovesOwnThrottle:     "removes the throttle of a finished copy, unless a running watch does so first",
 	RemovesForeignThrottle: "another tool set the throttle; use that tool, or kafka-configs.sh",
 
 	OffersMoreLogs:      "gives the election more logs to choose from",

@@ -100,13 +100,18 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 		topics = append(topics, overridesWhere(s, func(kafka.ObserverList) bool { return true })...)
 	}
 
+	c := newChange()
+	isListed := func(b int32, _ int) bool { return s.Observers.Union().MayContain(s.Broker(b)) }
+	if unlisted := lo.Reject(r.Brokers, isListed); len(unlisted) > 0 { // no error, because the command may be repeated
+		c.note("Not on the observer list: %s.", textutil.Brokers(unlisted))
+	}
+
 	// While the files differ, the new list demotes each broker that it retains on the nodes that have omitted it so far.
 	if len(r.Topics) == 0 {
 		needed, _ := neededDespite(s, kafka.FileUpdates(s.Observers.ListOf(kafka.ClusterDefault).Value))
 		r.Brokers = lo.Union(r.Brokers, needed)
 	}
 
-	c := newChange()
 	for _, topic := range topics {
 		if !s.Observers.HasList(topic) { // there are no observers
 			c.Edits = append(c.Edits, Edit{Topic: topic})

@@ -149,6 +149,6 @@ func (h *homeFlags) print(env *cmdutil.Env, jars []host.Jar, undo string) error 
 	if err != nil || !advisesRestart {
 		return err
 	}
-	_, err = fmt.Fprintf(env.Out, "\nNext: restart the broker.%s\n", undo)
+	_, err = fmt.Fprintf(env.Out, "\nNext: restart the node.%s\n", undo)
 	return err
 }
