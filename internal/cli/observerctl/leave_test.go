@@ -99,3 +99,19 @@ func TestAClusterWithoutObserversRemembersItsDrainedBrokers(t *testing.T) {
 		c.requireReplicas("orders", 1, 4, 5)
 	})
 }
+
+func TestAPromotedObserverIsNotDrainedOntoASpareBroker(t *testing.T) {
+	withConsole(t, "a b c d e", func(c console) {
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
+		c.run(exit.Done, "protect --all --observer 5")
+		c.run(exit.Done, "promote 5")
+		c.runReadOnly(exit.Refused, "drain 5", "demote 5")
+		c.runReadOnly(exit.Done, "drain 5 --to 4 --dry-run")
+		c.runReadOnly(exit.Done, "drain 3 --dry-run")
+
+		c.run(exit.Done, "demote 5")
+		c.run(exit.Done, "drain 5")
+		c.requireReplicas("orders", 1, 2, 3)
+		require.Empty(t, c.Defaults())
+	})
+}

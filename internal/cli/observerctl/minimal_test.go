@@ -509,3 +509,45 @@ func TestPromoteSaysThatABrokerIsNoObserver(t *testing.T) {
 		c.runReadOnly(exit.Done, "promote 3 --dry-run", "Not on the observer list: broker 3")
 	})
 }
+
+func TestTheRestartCheckRefusesWhileStockBrokersHideAListOrPolicy(t *testing.T) {
+	for key, code := range map[string]int{"broker.ids": exit.Failed, "promotion": exit.Failed, "count": exit.Done} {
+		synctest.Test(t, func(t *testing.T) {
+			c := console{Cluster: fakekafka.New(fakekafka.Spec{Racks: strings.Fields("a b c d e"), Stock: allBrokers}), t: t}
+			c.CreateTopic("orders", 1, []int32{1, 2, 3})
+			c.SetDefault("observer."+key, "on")
+			c.run(code, "status --can-restart 2")
+			assert.Equal(t, code == exit.Failed, slices.Contains(c.status(exit.Failed).Findings.IDs(), "roles-hidden"))
+		})
+	}
+}
+
+func TestARepairKeepsThePromotionOnWhichWritesDepend(t *testing.T) {
+	tests := map[string]struct{ promote, key, harmful, repair string }{
+		"policy": {promote: "policy on", key: "observer.promotion", harmful: "policy reset --invalid", repair: "policy on"},
+		"list":   {promote: "promote 4", key: "observer.broker.ids", harmful: "demote 4", repair: "policy reset --invalid"},
+	}
+	for name, test := range tests {
+		t.Run(name, func(t *testing.T) {
+			withOneObserver(t, func(c console) {
+				c.run(exit.Done, test.promote)
+				c.Kill(2, 3)
+				c.SetDefault(test.key, "4;")
+				c.runReadOnly(exit.Refused, test.harmful, test.repair)
+
+				c.run(exit.Done, test.repair)
+				c.Kill(4)
+				c.Start(4)
+				require.ElementsMatch(t, []int32{1, 4}, c.Partition("orders", 0).ISR)
+			})
+		})
+	}
+}
+
+func TestAnInvalidPolicyIsNotDeletedWithoutAChoice(t *testing.T) {
+	withOneObserver(t, func(c console) {
+		c.run(exit.Done, "policy on")
+		c.SetDefault("observer.promotion", "on")
+		require.Equal(t, []string{"policy", "on"}, c.status(exit.Failed).Advice[0].Steps[0].Args(advice.Connection{}))
+	})
+}

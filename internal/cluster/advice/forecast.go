@@ -57,6 +57,7 @@ const (
 	IfTopicsDeleted        Condition = "if-topics-deleted"
 	IfMeantToObserve       Condition = "if-meant-to-observe"
 	IfDemotedByMistake     Condition = "if-demoted-by-mistake"
+	IfPolicyWanted         Condition = "if-policy-wanted"
 	AfterDirectoryRepair   Condition = "after-directory-repair"
 	AfterSettingRack       Condition = "after-setting-rack"
 	AfterClearingOldSite   Condition = "after-clearing-old-site"

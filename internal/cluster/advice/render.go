@@ -341,6 +341,8 @@ func (s Step) Explanation() string {
 		return join("; ", "if the copy is too slow: lets it continue without a throttle", outcome)
 	case IfTopicsDeleted:
 		return join("; ", "if these topics were deleted", outcome)
+	case IfPolicyWanted:
+		return join("; ", "if the brokers should promote observers; otherwise, use off instead of on", outcome)
 	case IfDemotedByMistake:
 		return join("; ", "if the demotion was a mistake", outcome)
 	case IfMeantToObserve:

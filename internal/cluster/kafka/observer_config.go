@@ -247,6 +247,14 @@ type Observers struct {
 	overrides map[string]*ObserverSettings
 }
 
+// IsPolicyKey reports whether the key holds the promotion policy of the cluster or of a topic.
+func IsPolicyKey(key string) bool { return SettingOf(key) == SettingPromotion }
+
+// decidesRoles reports whether the key holds an observer list or a promotion policy.
+func decidesRoles(key string) bool {
+	return slices.Contains([]Setting{SettingIDs, SettingRacks, SettingPromotion}, SettingOf(key))
+}
+
 // ParseObservers parses the observer.* keys among the cluster's default broker configs. Invalid ones count as unset.
 func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 	o := Observers{
@@ -285,7 +293,7 @@ func ParseObservers(configs map[string]string, zooKeeper bool) Observers {
 			o.Invalid[key] = "requires KRaft"
 		case !observerValues[setting].isValid(value):
 			o.Invalid[key] = "expected " + observerValues[setting].expected
-			if setting == SettingIDs || setting == SettingRacks || setting == SettingPromotion {
+			if decidesRoles(key) {
 				o.Ambiguous = append(o.Ambiguous, key)
 			}
 		case topic == ClusterDefault:

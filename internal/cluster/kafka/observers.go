@@ -62,6 +62,11 @@ func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooK
 	if view, found := lo.Find(views, func(view observerView) bool { return view.minimal }); found {
 		s.IgnoredSettings = slices.Sorted(slices.Values(view.ignored))
 	}
+	if len(visible) == 0 {
+		s.HiddenRoles = slices.Sorted(slices.Values(lo.Filter(views[0].ignored, func(key string, _ int) bool {
+			return decidesRoles(key)
+		})))
+	}
 	return nil
 }
 

@@ -49,6 +49,9 @@ type Snapshot struct {
 	QuorumCommits bool
 	// IgnoredSettings lists the keys of the stored observer settings, if a broker with the minimal profile ignores them.
 	IgnoredSettings []string
+	// HiddenRoles lists the keys of the stored lists and promotion policies, if only stock brokers have responded. These
+	// redact the values.
+	HiddenRoles []string
 	// CanEnableELR reports that eligible leader replicas (KIP-966) are supported, but not enabled.
 	CanEnableELR bool
 	Observers    Observers

@@ -66,6 +66,12 @@ func PlanDrain(s *kafka.Snapshot, r DrainRequest) (Reassignment, error) {
 	planner.Prune(s)
 	resumed := lo.Some(planner.Drain.Brokers(), r.Brokers)
 	planner.BeginDrain(r.Brokers, r.To)
+	if promoted := r.promotedObservers(s, planner); len(promoted) > 0 && len(r.To) == 0 && !resumed {
+		return plan, advice.Refusef("the replicas on %s seem to be promoted observers, and would be replaced by full "+
+			"replicas. First run %s, or pass the replacement to --to",
+			textutil.Brokers(promoted), Request{Brokers: promoted}.Step(advice.Demote))
+	}
+
 	dropsObservers := r.leaves(s) && r.drainsObserver(s)
 	shapes := map[string]layout.Shape{}
 	if dropsObservers {
@@ -166,18 +172,48 @@ func replaceLeaving(p health.Partition, planner *layout.Planner) ([]int32, error
 	return promotedLast(p, planner, to), nil
 }
 
-// promotedLast keeps promoted observers behind the other full replicas in the new assignment. After a manual promotion,
-// only that position shows which broker to demote.
-func promotedLast(p health.Partition, planner *layout.Planner, to []int32) []int32 {
-	from := p.Target()
+// inObserverPositions returns the replicas that follow the partition's full replicas in its assignment. After a manual
+// promotion, only that position shows which broker to demote. It returns nil if the layout has not ordered the replicas.
+func inObserverPositions(p health.Partition, planner *layout.Planner) []int32 {
+	replicas := p.Target()
 	first := planner.FirstObserver(p.Topic)
-	if int(p.ID) >= planner.Shaped(p.Topic) || first >= len(from) || slices.ContainsFunc(from[:first], p.Lists) {
+	if int(p.ID) >= planner.Shaped(p.Topic) || first >= len(replicas) || slices.ContainsFunc(replicas[:first], p.Lists) {
+		return nil
+	}
+	return replicas[first:]
+}
+
+// promotedLast keeps promoted observers behind the other full replicas in the new assignment.
+func promotedLast(p health.Partition, planner *layout.Planner, to []int32) []int32 {
+	observers := inObserverPositions(p, planner)
+	if len(observers) == 0 {
 		return to
 	}
-	last, others := lo.FilterReject(to, func(id int32, _ int) bool {
-		return p.Lists(id) || slices.Contains(from[first:], id)
-	})
+	last, others := lo.FilterReject(to, func(id int32, _ int) bool { return p.Lists(id) || slices.Contains(observers, id) })
 	return append(others, last...)
+}
+
+// promotedObservers returns the brokers of the request that seem to be promoted. Such a broker is not on the list, but
+// has an observer's position in each of its partitions to which the layout has been applied.
+func (r DrainRequest) promotedObservers(s *kafka.Snapshot, planner *layout.Planner) []int32 {
+	if len(planner.PromotedFrom()) == 0 {
+		return nil
+	}
+
+	var promoted, others []int32
+	for p := range health.Partitions(s) {
+		if int(p.ID) >= planner.Shaped(p.Topic) {
+			continue
+		}
+		for _, id := range lo.Intersect(p.Target(), r.Brokers) {
+			if !p.Lists(id) && slices.Contains(inObserverPositions(p, planner), id) {
+				promoted = append(promoted, id)
+			} else {
+				others = append(others, id)
+			}
+		}
+	}
+	return lo.Without(lo.Uniq(promoted), others...)
 }
 
 func (r DrainRequest) check(s *kafka.Snapshot) error {

@@ -156,6 +156,9 @@ func neededDespite(s *kafka.Snapshot, updates kafka.ConfigUpdates) (brokers []in
 			before := p
 			before.Snapshot = s
 			isPromoted := !s.Observer(p.Topic, p.Partition, b) || p.InISR(b) && before.AutoPromotes()
+			if len(s.Observers.Ambiguous) > 0 { // only the ISR shows the roles
+				isPromoted = p.InISR(b)
+			}
 			return p.IsObserver(b) && (isPromoted || slices.Contains(disputed, b))
 		})
 		if len(demoted) > 0 && p.AwaitsPromotion() {
@@ -174,9 +177,20 @@ func checkDemotion(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
 	if len(brokers) == 0 {
 		return nil
 	}
-	return advice.Refusef("writes to %s depend on %s, because too few other replicas are in sync, and an observer "+
-		"would not rejoin the ISR after a restart. First restore the other replicas; %s shows how",
-		textutil.JoinFirst(partitions), textutil.Brokers(brokers), advice.Step{Kind: advice.Status})
+
+	refuse := func(remedy string, step advice.Step) error {
+		return advice.Refusef("writes to %s depend on %s, because too few other replicas are in sync, and an observer "+
+			"would not rejoin the ISR after a restart. "+remedy, textutil.JoinFirst(partitions), textutil.Brokers(brokers), step)
+	}
+	// No replica can be restored while a list or a policy is invalid, because no node can start.
+	switch {
+	case slices.ContainsFunc(s.Observers.Ambiguous, kafka.IsPolicyKey):
+		return refuse("Repair the policy with %s instead", policyOn)
+	case len(s.Observers.Ambiguous) > 0:
+		return refuse("List only the other observers, or delete the invalid list with %s",
+			advice.Step{Kind: advice.ResetInvalid})
+	}
+	return refuse("First restore the other replicas; %s shows how", advice.Step{Kind: advice.Status})
 }
 
 // unlist removes the selected brokers from the topic's list. A rack that is only partly promoted is replaced by the IDs
@@ -254,16 +268,7 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 				"surrounding spaces; specify the brokers by ID", e.After)
 		}
 	}
-	return c, checkDemotionUnlessRepair(s, c.Updates)
-}
-
-// checkDemotionUnlessRepair is like [checkDemotion], but accepts anything while a list or a policy is invalid. The
-// brokers may then be observers already, and an outage must not block the repair.
-func checkDemotionUnlessRepair(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
-	if len(s.Observers.Ambiguous) > 0 {
-		return nil
-	}
-	return checkDemotion(s, updates)
+	return c, checkDemotion(s, c.Updates)
 }
 
 // list adds the selected brokers to the topic's observer list. Adding a rack removes the IDs of its brokers.
@@ -387,7 +392,7 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 			c.note("No default list is stored, so the observer.ids files apply.")
 		}
 	}
-	return c, checkDemotionUnlessRepair(s, c.Updates)
+	return c, checkDemotion(s, c.Updates)
 }
 
 // CheckTopics returns an error unless the observer configuration is readable, and can have overrides for the topics.

@@ -58,6 +58,17 @@ func checkObserversHidden(f *facts) *Finding {
 	return finding.explain("%s", sentence(f.patchErr.Error()))
 }
 
+func checkRolesHidden(f *facts) *Finding {
+	keys := f.snapshot.HiddenRoles
+	if len(keys) == 0 {
+		return nil
+	}
+	finding := &Finding{Summary: "stock brokers hide a stored observer list or promotion policy"}
+	return finding.explain("Stock brokers hide the value of %s. A patched node would apply it, or exit if it is invalid. "+
+		"Delete all observer.* keys with 'kafka-configs.sh --alter --entity-type brokers --entity-default --delete-config'.",
+		textutil.Sanitize(textutil.JoinFirst(keys)))
+}
+
 func checkRolesAmbiguous(f *facts) *Finding {
 	if !errors.Is(f.patchErr, operate.ErrAmbiguous) {
 		return nil

@@ -51,6 +51,7 @@ var checks = [][]check{
 	nodeStage: {
 		{"patch-missing", Degraded, checkPatchMissing, noRestart},
 		{"observers-hidden", Unknown, checkObserversHidden, allRestarts},
+		{"roles-hidden", Unknown, checkRolesHidden, allRestarts},
 		{rolesAmbiguous, Degraded, checkRolesAmbiguous, allRestarts},
 		{"snapshot-incomplete", Unknown, checkSnapshotIncomplete, allRestarts},
 		{"no-partitions", Unknown, checkNoPartitions, allRestarts},
