@@ -2,7 +2,20 @@
 // Hunks for upstream's AbstractFetcherThread.scala; see anchors/AbstractFetcherThread.yaml.
 
 // region epoch-ends/declare: the leader's answers from which the last truncations were computed
-protected var leaderEpochEnds: Map[TopicPartition, EpochEndOffset] = Map.empty
+private var leaderEpochEnds: Map[TopicPartition, EpochEndOffset] = Map.empty
+
+/**
+ * Whether the leader's log skips the offsets from "from" to "until". That is how it looks if compaction had removed
+ * a whole epoch before the leader copied the log. A stale leader reports the same epochs, but has records of its own at
+ * those offsets, so this fetches its next batch. The result is false if that fails.
+ */
+protected def leaderSkips(tp: TopicPartition, from: Long, until: Long): Boolean = scala.util.Try {
+  val current = partitionStates.stateValue(tp)
+  val state = new PartitionFetchState(current.topicId, from, Optional.of(0L), current.currentLeaderEpoch,
+    ReplicaState.FETCHING, Optional.empty())
+  def data = leader.fetch(leader.buildFetch(util.Map.of(tp, state)).result.get.fetchRequest).get(tp)
+  leaderEpochEnds(tp).endOffset >= until && FetchResponse.recordsOrFail(data).batches.iterator.next.baseOffset >= until
+}.getOrElse(false)
 
 // endregion
 

@@ -2,6 +2,7 @@
 package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.metadata.BrokerRegistration;
+import org.apache.kafka.metadata.Replicas;
 
 import java.util.Set;
 
@@ -67,8 +68,8 @@ public final class ObserverReplicas extends ObserverList {
 
     /** Whether an observer's rack also has a full replica of the partition, as in a stretched cluster. */
     boolean isBesideFullReplica(ObserverRoles roles, int observer) {
-        for (int id : roles.before) {
-            if (!contains(id) && shareRack(id, observer)) return true;
+        for (int id : roles.replicas) {
+            if (!contains(id) && !Replicas.contains(roles.adding, id) && shareRack(id, observer)) return true;
         }
         return false;
     }

@@ -21,14 +21,13 @@ public final class ObserverRoles {
     final int[] replicas;
     final int[] adding;
     final int[] removing;
-    /** The assignment before the ongoing reassignment, if there is one. */
-    final int[] before;
     /** Callers must not modify this array. */
     public final int[] observers;
     private final boolean keepsFullReplica;
-    /** The number of full replicas before and after the ongoing reassignment, if there is one. */
-    private final int fullBefore;
+    /** The number of full replicas after the ongoing reassignment, if there is one. */
     private final int fullAfter;
+    /** The smaller of the numbers of full replicas before and after it. */
+    private final int fullReplicas;
 
     /** @param replicas the assignment, including the replicas that are being added or removed */
     public ObserverRoles(ObserverReplicas topic, int[] replicas, int[] adding, int[] removing) {
@@ -37,12 +36,12 @@ public final class ObserverRoles {
         this.adding = adding;
         this.removing = removing;
 
-        before = Replicas.copyWithout(replicas, adding);
+        int[] before = Replicas.copyWithout(replicas, adding);
         int[] after = Replicas.copyWithout(replicas, removing);
         keepsFullReplica = !Arrays.stream(after).allMatch(topic::contains);
         observers = keepsFullReplica ? Arrays.stream(before).filter(topic::contains).toArray() : Replicas.NONE;
-        fullBefore = (int) Arrays.stream(before).filter(topic::countsAsFullReplica).count();
         fullAfter = (int) Arrays.stream(after).filter(topic::countsAsFullReplica).count();
+        fullReplicas = (int) Math.min(Arrays.stream(before).filter(topic::countsAsFullReplica).count(), fullAfter);
     }
 
     public ObserverRoles(ObserverReplicas topic, List<Integer> replicas, List<Integer> adding, List<Integer> removing) {
@@ -58,7 +57,6 @@ public final class ObserverRoles {
      * assignment has too few full replicas to ever accept an acks=all write.
      */
     int wantedIsrSize(int minIsr) {
-        int fullReplicas = Math.min(fullBefore, fullAfter);
         if (fullReplicas < minIsr || topic.promotion.equals("always")) return ALL;
         if (topic.promotion.equals("under-replicated")) return fullReplicas;
         return topic.promotion.equals("under-min-isr") ? minIsr : 0;

@@ -20,10 +20,8 @@ observers.preferredLeader(targetReplicas)
 // endregion
 
 // region reassignment: a reassignment does not wait for existing observers, unless writes will depend on them
-if (reassignmentReplicas.isReassignmentInProgress()) {
-    ObserverRoles roles = new ObserverRoles(observers, targetReplicas, targetAdding, targetRemoving);
-    reassignmentReplicas.notAwaited = roles.observersNotAwaited(minISR);
-}
+ObserverRoles roles = new ObserverRoles(observers, targetReplicas, targetAdding, targetRemoving);
+reassignmentReplicas.notAwaited = roles.observersNotAwaited(minISR);
 // endregion
 
 // region leader-unclean: an unclean election never picks an observer

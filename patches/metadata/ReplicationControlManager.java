@@ -102,7 +102,5 @@ replicaPlacer(topic.name())
 // endregion
 
 // region elr-index: Kafka leaves stale ELR entries, which block broker registration after a topic deletion
-if (numRemoved > 0) {
-    clusterControl.brokerRegistrations().keySet().forEach(id -> brokersToElrs.removeTopicEntryForBroker(topic.id, id));
-}
+clusterControl.brokerRegistrations().keySet().forEach(id -> brokersToElrs.removeTopicEntryForBroker(topic.id, id));
 // endregion

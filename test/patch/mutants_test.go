@@ -88,9 +88,9 @@ var mutants = map[build][]mutant{
 		{
 			hook: "epoch-ends",
 			test: "TruncationTest#anObserverKeepsLostRecords" +
-				"(java.lang.String,java.lang.String,boolean,long,boolean)",
-			from: "= fetchedEpochs",
-			to:   "= Map.empty",
+				"(java.lang.String,java.lang.String,boolean,long,long,boolean)",
+			from: ".baseOffset >= until",
+			to:   ".baseOffset >= from",
 		},
 		{
 			hook: "placer",
@@ -129,7 +129,7 @@ var mutants = map[build][]mutant{
 		{
 			hook: "succession",
 			test: "TruncationTest#aPromotedReplicaKeepsRefusingUntilItsLogChanges",
-			from: " || refusal.isDefined",
+			from: "refusal.isDefined || ",
 			to:   "",
 		},
 		{hook: "truncation-guard", test: "TruncationTest#aStopIsReportedUntilTheNextLeaderEpoch"},

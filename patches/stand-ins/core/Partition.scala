@@ -18,11 +18,9 @@ def divergence: Option[String] =
   refusal.collect { case (epoch, from, _) if epoch == getLeaderEpoch => s"$epoch:$from:unsaved" }
 
 /** Throws if an observer would lose committed records. Kafka then stops fetching until the next leader epoch. */
-def guardTruncation(offset: Long, epoch: Int, leaderEpochEnd: Long): Unit = log.foreach { log =>
-  // Compaction can remove all records of an epoch, so the leader can lack an epoch without having lost data.
-  val explainedByCompaction = log.config.compact && leaderEpochEnd >= log.highWatermark
-  val losesRecords = offset.max(log.logStartOffset) < log.highWatermark && !explainedByCompaction
-  if (losesRecords && !log.config.uncleanLeaderElectionEnable && (isObserver(localBrokerId) || refusal.isDefined)) {
+def guardTruncation(offset: Long, epoch: Int, explainedByCompaction: => Boolean): Unit = log.foreach { log =>
+  val needsGuard = offset.max(log.logStartOffset) < log.highWatermark && !log.config.uncleanLeaderElectionEnable
+  if (needsGuard && (refusal.isDefined || isObserver(localBrokerId) && !explainedByCompaction)) {
     refusedTruncation = Some((epoch, offset, log.logEndOffset))
     throw new IllegalStateException(s"The leader of $topicPartition has lost records after $offset. This replica " +
       s"keeps its own up to ${log.logEndOffset}, and stops fetching. Run 'observerctl status' for the next steps.")

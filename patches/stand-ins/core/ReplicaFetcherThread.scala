@@ -3,5 +3,5 @@
 
 // region truncation-guard/call: check first whether this would truncate the last copy of acknowledged records
 partition.guardTruncation(offsetTruncationState.offset, fetchState(tp).fold(-1)(_.currentLeaderEpoch),
-  leaderEpochEnds.get(tp).fold(-1L)(_.endOffset))
+  log.config.compact && leaderSkips(tp, offsetTruncationState.offset, log.highWatermark))
 // endregion

@@ -29,21 +29,38 @@ public class TruncationTest extends PartitionFixture {
 
     @ParameterizedTest
     @CsvSource(textBlock = """
-        # list, cleanup.policy, unclean elections, end of epoch 1 on the leader, stops
-        101, delete,  false, 10, true
-        101, delete,  false, 11, true
-        101, compact, false, 10, true
-        101, compact, false, 11, false
-        101, delete,  true,  10, false
-        103, delete,  false, 10, false
-        '',  delete,  false, 10, false
+        # list, cleanup.policy, unclean elections, end of epoch 1 on the leader, its first offset from 10 on, stops
+        101, delete,  false, 10, 10, true
+        101, delete,  false, 11, 11, true
+        101, compact, false, 10, 11, true
+        101, compact, false, 11, 11, false
+        # A stale leader has a record of its own at offset 10.
+        101, compact, false, 11, 10, true
+        # The fetch fails.
+        101, compact, false, 11, -1, true
+        101, delete,  true,  10, 10, false
+        103, delete,  false, 10, 10, false
+        '',  delete,  false, 10, 10, false
         """)
-    public void anObserverKeepsLostRecords(String list, String policy, boolean unclean, long leaderEnd, boolean stops) {
+    public void anObserverKeepsLostRecords(String list, String policy, boolean unclean, long leaderEnd, long nextOffset,
+                                           boolean stops) {
+        nextOffsetOnLeader = nextOffset;
         observeTwoEpochs(Map.of("cleanup.policy", policy, "unclean.leader.election.enable", unclean));
         configure(Map.of("observer.broker.ids", list));
         diverge(1, leaderEnd);
         assertEquals(stops ? 11 : 10, logEnd());
         assertEquals(stops, failedPartitions.contains(topicPartition()));
+    }
+
+    @Test
+    public void aRefusalOutlastsTheCompactionOfTheLeadersLog() {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        nextOffsetOnLeader = 10;
+        diverge(1, 11);
+        follow(5, 102);
+        nextOffsetOnLeader = 11;
+        diverge(1, 11);
+        assertEquals(11, logEnd());
     }
 
     @Test
