@@ -55,8 +55,8 @@ private def guardTruncation(tp: TopicPartition, state: OffsetTruncationState, ma
   val committed = state.offset < log.highWatermark
   // Check the failover's recorded offset, because the local high watermark can be seconds old after a crash.
   val awaitsSalvage = partition.isObserver(brokerConfig.brokerId) && partition.lostFrom(lastEpoch) < log.logEndOffset
-  def explainedByCompaction = committed && partition.isObserver(brokerConfig.brokerId) && log.config.compact &&
-    leaderSkips(tp, state.offset, log.highWatermark)
+  // Compaction can remove all records of an epoch, so the leader can lack an epoch without having lost data.
+  val explainedByCompaction = log.config.compact && leaderEpochEnds.get(tp).exists(_.endOffset >= log.highWatermark)
   def report = lastResponse.get(tp).filter(FetchResponse.isDivergingEpoch).map(ObserverLineage.reportIn).orNull
   def verdict = partition.lineage.judge(report, state.offset, epoch => {
     val end = endOffsetForEpoch(tp, epoch)

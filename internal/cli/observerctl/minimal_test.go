@@ -522,20 +522,23 @@ func TestTheRestartCheckRefusesWhileStockBrokersHideAListOrPolicy(t *testing.T) 
 	}
 }
 
-func TestARepairKeepsThePromotionOnWhichWritesDepend(t *testing.T) {
-	tests := map[string]struct{ promote, key, harmful, repair string }{
-		"policy": {promote: "policy on", key: "observer.promotion", harmful: "policy reset --invalid", repair: "policy on"},
-		"list":   {promote: "promote 4", key: "observer.broker.ids", harmful: "demote 4", repair: "policy reset --invalid"},
-	}
-	for name, test := range tests {
-		t.Run(name, func(t *testing.T) {
+func TestARepairSaysHowToKeepThePromotionOnWhichWritesDepend(t *testing.T) {
+	const reset = "policy reset --invalid"
+	for _, test := range []struct{ promote, key, repair string }{
+		{"policy on", "observer.promotion", reset},
+		{"promote 4", "observer.broker.ids", "demote 4"},
+		{"policy on --topic orders", "observer.topic.orders.promotion", reset},
+		{"promote 4 --topic orders", "observer.topic.orders.broker.ids", reset},
+	} {
+		t.Run(test.key, func(t *testing.T) {
 			withOneObserver(t, func(c console) {
 				c.run(exit.Done, test.promote)
 				c.Kill(2, 3)
 				c.SetDefault(test.key, "4;")
-				c.runReadOnly(exit.Refused, test.harmful, test.repair)
+				require.Contains(t, c.try(c.t.Context(), strings.Fields(test.repair)...).Output(), "observerctl promote 4")
+				require.NotEqual(t, "4;", c.Defaults()[test.key])
 
-				c.run(exit.Done, test.repair)
+				c.run(exit.Done, "promote 4")
 				c.Kill(4)
 				c.Start(4)
 				require.ElementsMatch(t, []int32{1, 4}, c.Partition("orders", 0).ISR)

@@ -247,9 +247,6 @@ type Observers struct {
 	overrides map[string]*ObserverSettings
 }
 
-// IsPolicyKey reports whether the key holds the promotion policy of the cluster or of a topic.
-func IsPolicyKey(key string) bool { return SettingOf(key) == SettingPromotion }
-
 // decidesRoles reports whether the key holds an observer list or a promotion policy.
 func decidesRoles(key string) bool {
 	return slices.Contains([]Setting{SettingIDs, SettingRacks, SettingPromotion}, SettingOf(key))

@@ -173,7 +173,7 @@ func replaceLeaving(p health.Partition, planner *layout.Planner) ([]int32, error
 }
 
 // inObserverPositions returns the replicas that follow the partition's full replicas in its assignment. After a manual
-// promotion, only that position shows which broker to demote. It returns nil if the layout has not ordered the replicas.
+// promotion, only that position shows which broker to demote. It returns nil unless the layout has ordered them.
 func inObserverPositions(p health.Partition, planner *layout.Planner) []int32 {
 	replicas := p.Target()
 	first := planner.FirstObserver(p.Topic)
@@ -189,7 +189,9 @@ func promotedLast(p health.Partition, planner *layout.Planner, to []int32) []int
 	if len(observers) == 0 {
 		return to
 	}
-	last, others := lo.FilterReject(to, func(id int32, _ int) bool { return p.Lists(id) || slices.Contains(observers, id) })
+	last, others := lo.FilterReject(to, func(id int32, _ int) bool {
+		return p.Lists(id) || slices.Contains(observers, id)
+	})
 	return append(others, last...)
 }
 

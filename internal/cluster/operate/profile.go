@@ -66,18 +66,15 @@ func CheckRepair(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
 		"Repair it with %s", ErrAmbiguous, key+"="+o.Configs[key], o.Invalid[key], RepairStep(s))
 }
 
-var policyOn = advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: "on"}}
-
 // RepairStep returns the next step that repairs [kafka.Observers.Ambiguous].
 //
 // Deleting the default policy could turn automatic promotion off, so the step lets the operator choose. Deleting the
-// default list would promote its observers, so the step offers to list the brokers that stay out of an ISR although they
-// have caught up. If there are none, or if another broker could be an observer too, the operator must supply the list.
+// default list would promote its observers, so the step offers to list the brokers that stay out of an ISR although
+// they have caught up. If there are none, or if another broker could be an observer too, the operator must supply it.
 func RepairStep(s *kafka.Snapshot) advice.Step {
 	if slices.Contains(s.Observers.Ambiguous, kafka.SettingPromotion.Key(kafka.ClusterDefault)) {
-		step := policyOn
-		step.Forecast.Condition = advice.IfPolicyWanted
-		return step
+		forecast := advice.Forecast{Condition: advice.IfPolicyWanted}
+		return advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: "on"}, Forecast: forecast}
 	}
 
 	defaultList := []string{kafka.SettingIDs.Key(kafka.ClusterDefault), kafka.SettingRacks.Key(kafka.ClusterDefault)}

@@ -177,20 +177,23 @@ func checkDemotion(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
 	if len(brokers) == 0 {
 		return nil
 	}
+	return advice.Refusef("writes to %s depend on %s, because too few other replicas are in sync, and an observer "+
+		"would not rejoin the ISR after a restart. First restore the other replicas; %s shows how",
+		textutil.JoinFirst(partitions), textutil.Brokers(brokers), advice.Step{Kind: advice.Status})
+}
 
-	refuse := func(remedy string, step advice.Step) error {
-		return advice.Refusef("writes to %s depend on %s, because too few other replicas are in sync, and an observer "+
-			"would not rejoin the ISR after a restart. "+remedy, textutil.JoinFirst(partitions), textutil.Brokers(brokers), step)
+// checkDemotionUnlessRepair is like [checkDemotion], but only adds a warning while a list or a policy is invalid. No
+// node can start until then, so an outage must not block the repair.
+func (c *Change) checkDemotionUnlessRepair(s *kafka.Snapshot) error {
+	if len(s.Observers.Ambiguous) == 0 {
+		return checkDemotion(s, c.Updates)
 	}
-	// No replica can be restored while a list or a policy is invalid, because no node can start.
-	switch {
-	case slices.ContainsFunc(s.Observers.Ambiguous, kafka.IsPolicyKey):
-		return refuse("Repair the policy with %s instead", policyOn)
-	case len(s.Observers.Ambiguous) > 0:
-		return refuse("List only the other observers, or delete the invalid list with %s",
-			advice.Step{Kind: advice.ResetInvalid})
+	if brokers, partitions := neededDespite(s, c.Updates); len(brokers) > 0 {
+		promote := Request{Brokers: brokers}.Step(advice.Promote)
+		c.note("Writes to %s depend on %s, and an observer would not rejoin the ISR after a restart. After this repair, "+
+			"run %s.", textutil.JoinFirst(partitions), textutil.Brokers(brokers), promote)
 	}
-	return refuse("First restore the other replicas; %s shows how", advice.Step{Kind: advice.Status})
+	return nil
 }
 
 // unlist removes the selected brokers from the topic's list. A rack that is only partly promoted is replaced by the IDs
@@ -268,7 +271,8 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 				"surrounding spaces; specify the brokers by ID", e.After)
 		}
 	}
-	return c, checkDemotion(s, c.Updates)
+	err := c.checkDemotionUnlessRepair(s)
+	return c, err
 }
 
 // list adds the selected brokers to the topic's observer list. Adding a rack removes the IDs of its brokers.
@@ -392,7 +396,8 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 			c.note("No default list is stored, so the observer.ids files apply.")
 		}
 	}
-	return c, checkDemotion(s, c.Updates)
+	err := c.checkDemotionUnlessRepair(s)
+	return c, err
 }
 
 // CheckTopics returns an error unless the observer configuration is readable, and can have overrides for the topics.

@@ -200,7 +200,7 @@ func (st state) release(s *kafka.Snapshot) (_ state, events []event) {
 // isAdopted reports whether an operator has also asked for a policy that the promotion has turned on.
 func isAdopted(s *kafka.Snapshot, promotion action) bool {
 	others := lo.Without(lo.Keys(promotion.Updates), operate.TemporaryPolicies(s)...)
-	return slices.ContainsFunc(others, kafka.IsPolicyKey)
+	return slices.ContainsFunc(others, func(key string) bool { return kafka.SettingOf(key) == kafka.SettingPromotion })
 }
 
 // confirm returns the events "promoted" and "demoted" for the actions that have changed the ISRs.

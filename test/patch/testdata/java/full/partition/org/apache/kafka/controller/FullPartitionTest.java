@@ -624,9 +624,8 @@ public class FullPartitionTest extends FullPartitionFixture {
     }
 
     @ParameterizedTest
-    @CsvSource({"compact, 11, 11, 10", "compact, 11, 10, 11", "compact, 10, 11, 11", "delete, 11, 11, 11"})
-    public void onlyCompactionExplainsAMissingEpoch(String cleanupPolicy, long leaderEnd, long nextOffset, long remaining) {
-        nextOffsetOnLeader = nextOffset;
+    @CsvSource({"compact, 11, 10", "compact, 10, 11", "delete, 11, 11"})
+    public void onlyCompactionExplainsAMissingEpoch(String cleanupPolicy, long leaderEnd, long remaining) {
         observeTwoEpochs(Map.of("cleanup.policy", cleanupPolicy));
         diverge(1, leaderEnd);
         awaitCopies();
