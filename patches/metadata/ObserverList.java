@@ -54,9 +54,8 @@ public abstract class ObserverList {
         Set<Integer> ids = new HashSet<>();
         for (String word : text.split("[\\s,]+")) {
             if (word.isEmpty()) continue;
-            if (!isBrokerId(word)) {
+            if (!isBrokerId(word))
                 throw new IllegalArgumentException(String.format("'%.40s' is not a broker id", word));
-            }
             ids.add(Integer.valueOf(word));
         }
         if (ids.isEmpty() && text.contains(",")) throw new IllegalArgumentException("commas without a broker id");

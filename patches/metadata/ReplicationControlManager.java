@@ -27,9 +27,8 @@ builder.setObservers(observers(topics.get(tp.topicId()).name));
 // endregion
 
 // region isr-check: an observer joins the ISR only if the controller's observer.ids file allows it too
-if (ObserverProposal.rejects(partitionData.newIsrWithEpochs(), partition, observers(topic.name))) {
+if (ObserverProposal.rejects(partitionData.newIsrWithEpochs(), partition, observers(topic.name)))
     return INELIGIBLE_REPLICA;
-}
 // endregion
 
 // region leader-preferred: the preferred leader is the first replica that is not an observer

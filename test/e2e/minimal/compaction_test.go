@@ -52,8 +52,17 @@ func followCompactedCopy(f framework.Fixture) {
 	f.AwaitISR(topic, 1, 2)
 	f.MoveLeader(topic, 2, 1, 3)
 
+	// A throttled leader returns no records, which is no sign of a loss.
+	f.ConfigureTopics("leader.replication.throttled.replicas", "*", topic)
+	f.SetOnBrokers("leader.replication.throttled.rate", "1", 2)
+	traffic := f.StartTraffic(topic, 100)
 	f.Restart(3)
-	f.AwaitCommitted(3, topic, 420)
+	f.Await("the observer has asked repeatedly", func(t *assert.CollectT) {
+		require.Greater(t, f.LogLines(t, 3, "Truncating partition "+topic), 2)
+	})
+	traffic.Stop()
+	f.SetOnBrokers("leader.replication.throttled.rate", "1000000000", 2)
+	f.AwaitCommitted(3, topic, 420+traffic.Acknowledged.Load())
 	f.Delete(topic)
 }
 

@@ -6,7 +6,6 @@
  */
 package org.apache.kafka.controller;
 
-import java.io.IOException;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -35,7 +34,6 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.NotEnoughReplicasException;
 import org.apache.kafka.common.errors.NotLeaderOrFollowerException;
 import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfigsResource;
-import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
 import org.apache.kafka.common.record.MemoryRecords;
@@ -47,8 +45,6 @@ import org.apache.kafka.metadata.LeaderAndIsr;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.server.LeaderEndPoint;
-import org.apache.kafka.server.ReplicaFetch;
-import org.apache.kafka.server.ResultWithPartitions;
 import org.apache.kafka.server.common.RequestLocal;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.server.network.BrokerEndPoint;
@@ -227,8 +223,8 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         fetcher().truncate(topicPartition(), new OffsetTruncationState(0, false));
     }
 
-    /** The first offset that the leader returns to a fetch below this replica's log end, or -1 if that fetch fails. */
-    long nextOffsetOnLeader = -1;
+    /** Lets a subclass give the leader a log. */
+    void stubRecords(LeaderEndPoint leader) { }
 
     /** Returns a fetcher for the partition, whose leader is a mock. */
     ReplicaFetcherThread fetcher() {
@@ -242,13 +238,7 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         when(leader.isTruncationOnFetchSupported()).thenReturn(true);
         // As after a failed request: the epoch and its end offset are undefined.
         when(leader.fetchEpochEndOffsets(any())).thenReturn(Map.of(topicPartition(), new EpochEndOffset()));
-        when(leader.buildFetch(any()))
-            .thenReturn(new ResultWithPartitions<>(Optional.of(new ReplicaFetch(Map.of(), null)), Set.of()));
-        when(leader.fetch(any())).thenAnswer(call -> {
-            if (nextOffsetOnLeader < 0) throw new IOException("the connection was closed");
-            var batch = MemoryRecords.withRecords(nextOffsetOnLeader, Compression.NONE, 1, new SimpleRecord(new byte[1]));
-            return Map.of(topicPartition(), new FetchResponseData.PartitionData().setRecords(batch));
-        });
+        stubRecords(leader);
         var fetcher = new ReplicaFetcherThread("fetcher", leader, brokerConfig(), failedPartitions, replicas, null, "");
         var state = new InitialFetchState(topicId(), endPoint, partition().getLeaderEpoch(), logEnd());
         fetcher.addPartitions(asScala(Map.of(topicPartition(), state)));

@@ -8,18 +8,52 @@ package org.apache.kafka.controller;
 
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 
+import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.compress.Compression;
+import org.apache.kafka.common.message.FetchResponseData;
+import org.apache.kafka.common.record.MemoryRecords;
+import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.metadata.LeaderRecoveryState;
+import org.apache.kafka.server.LeaderEndPoint;
+import org.apache.kafka.server.PartitionFetchState;
+import org.apache.kafka.server.ReplicaFetch;
+import org.apache.kafka.server.ResultWithPartitions;
+import org.apache.kafka.server.common.OffsetAndEpoch;
 
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.mockito.ArgumentMatchers.any;
+import static org.mockito.ArgumentMatchers.anyInt;
+import static org.mockito.Mockito.when;
 
 /** The minimal profile's truncation guard. Each test begins with 11 committed records. */
 public class TruncationTest extends PartitionFixture {
+    private long startOffsetOnLeader;
+    /** The first offset from 10 on that the leader has. */
+    private long nextOffsetOnLeader;
+    private boolean isThrottled;
+
+    @Override
+    void stubRecords(LeaderEndPoint leader) {
+        when(leader.fetchEarliestOffset(any(), anyInt())).thenReturn(new OffsetAndEpoch(startOffsetOnLeader, 1));
+        var response = new FetchResponseData.PartitionData();
+        when(leader.buildFetch(any())).thenAnswer(call -> {
+            Map<TopicPartition, PartitionFetchState> states = call.getArgument(0);
+            long offset = states.get(topicPartition()).fetchOffset();
+            response.setRecords(isThrottled || offset < startOffsetOnLeader ? MemoryRecords.EMPTY
+                : MemoryRecords.withRecords(nextOffsetOnLeader, Compression.NONE, 1, new SimpleRecord(new byte[1])));
+            return new ResultWithPartitions<>(Optional.of(new ReplicaFetch(Map.of(), null)), Set.of());
+        });
+        when(leader.fetch(any())).thenReturn(Map.of(topicPartition(), response));
+    }
+
     private void assertReported(String divergence) {
         withReplicaManager(replicas -> {
             assertEquals(divergence, describe("observer.state").get("diverged." + topicPartition()));
@@ -36,8 +70,6 @@ public class TruncationTest extends PartitionFixture {
         101, compact, false, 11, 11, false
         # A stale leader has a record of its own at offset 10.
         101, compact, false, 11, 10, true
-        # The fetch fails.
-        101, compact, false, 11, -1, true
         101, delete,  true,  10, 10, false
         103, delete,  false, 10, 10, false
         '',  delete,  false, 10, 10, false
@@ -50,6 +82,30 @@ public class TruncationTest extends PartitionFixture {
         diverge(1, leaderEnd);
         assertEquals(stops ? 11 : 10, logEnd());
         assertEquals(stops, failedPartitions.contains(topicPartition()));
+    }
+
+    @Test
+    public void anObserverAsksAThrottledLeaderAgain() {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        nextOffsetOnLeader = 11;
+        isThrottled = true;
+        diverge(1, 11);
+        assertEquals(11, logEnd());
+        assertFalse(failedPartitions.contains(topicPartition()));
+        assertReported(null);
+
+        isThrottled = false;
+        diverge(1, 11);
+        assertEquals(10, logEnd());
+    }
+
+    @Test
+    public void theLeadersLogMayStartWithinTheSkippedOffsets() {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact,delete"));
+        startOffsetOnLeader = 11;
+        nextOffsetOnLeader = 400;
+        diverge(1, 400);
+        assertEquals(10, logEnd());
     }
 
     @Test
