@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -44,7 +43,9 @@ func followCompactedCopy(f framework.Fixture) {
 	writeKeys(f, topic, "overwritten", 200)
 	writeKeys(f, topic, "later", 200)
 	f.Await("the cleaner has removed the observer's last epoch", func(t *assert.CollectT) {
-		require.Empty(t, lo.PickByKeys(f.Replica(t, 1, topic), lo.RangeFrom[int64](10, 10)))
+		for offset := range f.Replica(t, 1, topic) {
+			require.False(t, 10 <= offset && offset < 20, "the leader has offset %d", offset)
+		}
 	})
 	f.Stop(2)
 	require.NoError(f, f.Cluster.ReplaceDisk(2))
