@@ -3,7 +3,7 @@
 
 // region truncation-guard/call: check first whether this would truncate the last copy of acknowledged records
 try partition.guardTruncation(offsetTruncationState.offset, fetchState(tp).fold(-1)(_.currentLeaderEpoch),
-  log.config.compact && leaderSkips(tp, offsetTruncationState.offset, log.highWatermark))
+  partition.log.exists(log => log.config.compact && leaderSkips(tp, offsetTruncationState.offset, log.highWatermark)))
 // If the leader has not answered, keep the log. The next fetch reports the divergence again.
 catch { case _: Exception if partition.divergence.isEmpty => return }
 // endregion
