@@ -11,6 +11,7 @@
 ## test-sentinel: the weekly workflow, drifted anchors and their repair
 ## test-deploy: installation, tarballs, signed releases, and builds behind a mirror or without a network
 ## test-images: images and recipes in podman, with a real registry
+## test-smoke: the smoke command on broken artifacts that must fail, and on unusual ones that must pass
 ## test-emulation: images of the other architecture, which start under emulation
 ## test-patch: the patch on other Kafka versions, every prefix of the series, and the model of the lease
 ## test-mutants: break each hook of the patch in turn, and require that a test fails
@@ -31,17 +32,18 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, with 5,000 inputs
-SHARDS = pipeline backports scala maven hosts sentinel deploy images emulation patch mutants upstream broker guard operate minimal stock by-hand layout routine integrations failover failback ledger drills fencing exhaustive fuzz
+SHARDS = pipeline backports scala maven hosts sentinel deploy images smoke emulation patch mutants upstream broker guard operate minimal stock by-hand layout routine integrations failover failback ledger drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
 test-backports:    PREREQUISITES = gradle
 test-scala:        PREREQUISITES =
 test-maven:        PREREQUISITES =
-test-hosts:        PREREQUISITES = hosts interop
+test-hosts:        PREREQUISITES = hosts conda interop
 test-sentinel:     PREREQUISITES = gradle tests
 test-deploy:       PREREQUISITES = gradle sbom
 test-images:       PREREQUISITES = tests containers interop arm64 sbom
+test-smoke:        PREREQUISITES = containers conda
 test-emulation:    PREREQUISITES = tests containers arm64
 test-patch:        PREREQUISITES = tests spin
 test-broker:       PREREQUISITES = tests clients

@@ -20,6 +20,7 @@ jobs:
           - test-sentinel
           - test-deploy
           - test-images
+          - test-smoke
           - test-emulation
           - test-patch
           - test-mutants

@@ -131,7 +131,7 @@ func (c *Cluster) prepareNodes() (err error) {
 // prepareNode gives a node its directory, command line and ports.
 func (c *Cluster) prepareNode(node *Node) (err error) {
 	node.Dir = filepath.Join(c.Dir, fmt.Sprintf("node-%d", node.ID))
-	node.java, node.command = c.Spec.Java, c.Spec.Command
+	node.java, node.command, node.onExit = c.Spec.Java, c.Spec.Command, c.Spec.OnExit
 	node.spawner = c.spawner
 	node.host = "127.0.0.1"
 	node.flags = slices.Concat(c.Spec.JVMFlags, c.Spec.NodeJVMFlags[node.ID])

@@ -67,9 +67,14 @@ func (c *Cluster) formatDynamicQuorum(ctx context.Context) error {
 
 // Format runs 'kafka-storage.sh format' for a node, with the cluster's ID, Spec.FormatArgs and args.
 func (c *Cluster) Format(ctx context.Context, id int32, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, c.Patience())
+	defer cancel()
 	n := c.byID[id]
 	format := []string{"format", "--cluster-id=" + c.ID, "--config", n.ConfigPath()}
 	out, err := n.RunTool(ctx, StorageClass, slices.Concat(format, c.Spec.FormatArgs, args)...)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("waiting %v until node %d is formatted: %w\n%s", c.Patience(), id, ErrTimeout, out)
+	}
 	if err != nil {
 		err = errors.Join(err, os.WriteFile(n.LogPath(), []byte(out), 0o644))
 	}

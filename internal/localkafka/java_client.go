@@ -31,7 +31,7 @@ func (c *Cluster) startClient(java []string, logPath string, classpath, args []s
 		return nil, fmt.Errorf("log of a client: %w", err)
 	}
 	defer log.Close() // the child has its own descriptor
-	line := slices.Concat(java, JVMFlags(nil), runtimeFlags(c.Nodes[0].Dir, classpath), args)
+	line := slices.Concat(java, JVMFlags(nil), c.Nodes[0].RuntimeFlags(classpath), args)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Stdout = log
 	cmd.Stderr = log

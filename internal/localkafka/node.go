@@ -33,7 +33,8 @@ type Node struct {
 	network   Network  // nil on the loopback interface
 	classpath []string
 	java      string
-	command   func(n *Node, jvmFlags []string, class string, args ...string) []string
+	command   func(n *Node, class string, args ...string) []string
+	onExit    func(n *Node, status *os.ProcessState)
 	flags     []string
 	env       []string
 	logDirs   int
@@ -46,6 +47,8 @@ type Node struct {
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process exits
 	paused bool
+	// signaled reports whether the process was sent a signal.
+	signaled bool
 	// since is when the process was started or resumed.
 	since time.Time
 	// logFrom is the size of the log when the process started.
@@ -128,12 +131,18 @@ func (n *Node) Start() error {
 	}
 	n.cmd = cmd
 	n.exited = make(chan struct{})
-	n.paused = false
+	n.paused, n.signaled = false, false
 	n.since = time.Now()
 	n.logFrom = info.Size()
 	go func(exited chan struct{}) {
-		_ = cmd.Wait() // the exit status is ignored, because nodes are often killed on purpose
-		close(exited)
+		defer close(exited)
+		_ = cmd.Wait() // the status is in cmd.ProcessState
+		n.mu.Lock()
+		signaled := n.signaled
+		n.mu.Unlock()
+		if n.onExit != nil && !signaled {
+			n.onExit(n, cmd.ProcessState)
+		}
 	}(n.exited)
 	return nil
 }
@@ -160,23 +169,21 @@ func (n *Node) serverCommand() []string {
 	return n.commandLine(args, ServerClass, n.ConfigPath())
 }
 
-// commandLine returns the command that runs a main class with the node's jars and logging configuration.
+// commandLine returns the command that runs a main class with the node's jars and logging configuration, or else
+// that of [Spec.Command].
 func (n *Node) commandLine(jvmFlags []string, class string, args ...string) []string {
 	if n.command != nil {
-		return n.command(n, slices.Concat(jvmFlags, loggingFlags(n.Dir)), class, args...)
+		return n.command(n, class, args...)
 	}
-	return slices.Concat([]string{n.java}, jvmFlags, runtimeFlags(n.Dir, n.classpath), []string{class}, args)
+	return slices.Concat([]string{n.java}, jvmFlags, n.RuntimeFlags(n.classpath), []string{class}, args)
 }
 
-// runtimeFlags selects the class path, and the logging configuration in a node's directory.
-func runtimeFlags(dir string, classpath []string) []string {
-	return append(loggingFlags(dir), "-cp", strings.Join(classpath, string(os.PathListSeparator)))
-}
-
-func loggingFlags(dir string) []string {
+// RuntimeFlags returns the JVM flags that select a class path, and the logging configuration in the node's directory.
+func (n *Node) RuntimeFlags(classpath []string) []string {
 	return []string{
-		"-Dlog4j.configuration=file:" + filepath.Join(dir, "log4j.properties"),
-		"-Dlog4j2.configurationFile=" + filepath.Join(dir, "log4j2.properties"),
+		"-Dlog4j.configuration=file:" + filepath.Join(n.Dir, "log4j.properties"),
+		"-Dlog4j2.configurationFile=" + filepath.Join(n.Dir, "log4j2.properties"),
+		"-cp", strings.Join(classpath, string(os.PathListSeparator)),
 	}
 }
 
@@ -228,6 +235,7 @@ func (n *Node) signal(sig syscall.Signal) (<-chan struct{}, error) {
 	if !n.running() {
 		return nil, nil
 	}
+	n.signaled = true
 	// Signal the process group, because a start script may have left the JVM as its child.
 	if err := syscall.Kill(-n.cmd.Process.Pid, sig); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return nil, fmt.Errorf("signal %v to node %d: %w", sig, n.ID, err)

@@ -5,6 +5,7 @@ package localkafka
 import (
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"time"
 
@@ -63,8 +64,11 @@ type Spec struct {
 	JMX bool
 	// Java is the path of the java binary.
 	Java string
-	// Command, if set, replaces Classpath and Java. It returns the command line that runs a main class for a node.
-	Command func(n *Node, jvmFlags []string, class string, args ...string) []string
+	// Command, if set, returns the command line that runs a main class for a node. It replaces Classpath, Java and all
+	// JVM flags.
+	Command func(n *Node, class string, args ...string) []string
+	// OnExit, if set, is called when a node exits although it was not stopped or killed.
+	OnExit func(n *Node, status *os.ProcessState)
 	// Patience limits each wait for the cluster. The default of four minutes allows for a busy machine.
 	Patience time.Duration
 }

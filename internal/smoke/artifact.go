@@ -2,172 +2,178 @@ package smoke
 
 import (
 	"context"
+	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/localkafka"
+	"observer-patch/internal/safefs"
 	"observer-patch/internal/upstream/versions"
 )
 
 // Artifact is something that can run Kafka: a [Bundle], a [Home], a [Tarball] or an [Image].
 type Artifact interface {
-	// open prepares the artifact. It may write to artifactDir in temp. The nodes' directories are going to be in cluster.
-	open(ctx context.Context, temp, cluster string) (*runtime, error)
+	// open checks the artifact's jars, and prepares it for running. The caller must close the runtime.
+	open(ctx context.Context, w workspace) (*runtime, error)
 }
 
-const artifactDir = "artifact"
-
-// runtime runs the processes of an artifact.
-type runtime struct {
-	// command implements [localkafka.Spec.Command].
-	command func(n *localkafka.Node, jvmFlags []string, class string, args ...string) []string
-	// mode is [versions.ZK] if the artifact does not support KRaft.
-	mode       versions.Mode
-	isEmulated bool
-	// container is nil if the processes run on this host.
-	container *container
+// workspace is the temporary directory of a test, and the variables that the user has set for it.
+type workspace struct {
+	dir string
+	env []string
 }
 
-// patience is how long any one step may take.
-func (r *runtime) patience() time.Duration {
-	if r.isEmulated {
-		return 15 * time.Minute
+// artifactDir is for an unpacked artifact, and nodesDir has a directory for each mode's cluster.
+func (w workspace) artifactDir() string { return filepath.Join(w.dir, "artifact") }
+func (w workspace) nodesDir() string    { return filepath.Join(w.dir, "nodes") }
+
+// scripts maps each main class to the script that starts it.
+var scripts = map[string]string{
+	localkafka.ServerClass:    "bin/kafka-server-start.sh",
+	localkafka.StorageClass:   "bin/kafka-storage.sh",
+	localkafka.ZooKeeperClass: "bin/zookeeper-server-start.sh",
+}
+
+// checkJars checks the jars of a Kafka home, and describes their patch. origin is the user's name of its libs directory.
+func checkJars(home, origin string) (Subject, error) {
+	patch, err := host.DeclaredPatch(home)
+	if err != nil {
+		return Subject{}, err
 	}
-	return 2 * time.Minute
+	if patch == nil || patch.Custom {
+		return Subject{}, fmt.Errorf("the jars in %s do not have the observer patch; test the output of 'apply', "+
+			"'tarball', 'image' or 'install', and not their input", origin)
+	}
+	subject := Subject{Kafka: patch.Release, Profile: versions.Profile(patch.Profile), mode: versions.Mode(patch.Mode)}
+	return subject, host.CheckJars(home, origin)
 }
 
-// kill stops a node without a shutdown.
-func (r *runtime) kill(ctx context.Context, n *localkafka.Node) error {
-	if r.container != nil { // the node's own process is only the engine's client
-		if _, err := r.container.withPID(ctx, n, `kill -9 "$pid"`); err != nil {
-			return err
-		}
-	}
-	return n.Kill()
-}
-
-// memoryMap returns the list of the files that a node's JVM has mapped.
-func (r *runtime) memoryMap(ctx context.Context, n *localkafka.Node) ([]byte, error) {
-	if r.container != nil {
-		return r.container.withPID(ctx, n, `echo "$(cat "/proc/$pid/maps")"`)
-	}
-
-	// A start script may not have replaced itself with the JVM.
-	var maps []byte
-	for pids := []string{fmt.Sprint(n.PID())}; len(pids) > 0; pids = pids[1:] {
-		own, err := os.ReadFile(filepath.Join("/proc", pids[0], "maps"))
-		if err != nil {
-			return nil, err
-		}
-		children, _ := os.ReadFile(filepath.Join("/proc", pids[0], "task", pids[0], "children"))
-		maps, pids = append(maps, own...), append(pids, strings.Fields(string(children))...)
-	}
-	return maps, nil
-}
-
-func (r *runtime) close() error {
-	if r.container == nil {
-		return nil
-	}
-	return r.container.close()
-}
-
-// onHost returns a command line that runs a program without this process's environment, which may have secrets. The
-// JVM's temporary files, such as the unpacked native libraries, stay in the node's directory.
-func onHost(n *localkafka.Node, variables []string, program ...string) []string {
-	line := []string{"env", "-i", "KAFKA_OBSERVER_IDS_FILE=" + n.IDsPath(), "JAVA_TOOL_OPTIONS=-Djava.io.tmpdir=" + n.Dir}
+// onHost returns a runtime for this machine. program returns the command line that runs a main class.
+func onHost(w workspace, s Subject, program func(n *localkafka.Node, class string) []string) (*runtime, error) {
+	// This process's environment may have secrets, and JVM options that are meant for other programs.
+	r := &runtime{subject: s, prefix: []string{"env", "-i"}}
 	for _, name := range []string{"PATH", "JAVA_HOME", "LANG", "LC_ALL"} {
 		if value, isSet := os.LookupEnv(name); isSet {
-			line = append(line, name+"="+value)
+			r.prefix = append(r.prefix, name+"="+value)
 		}
 	}
-	return slices.Concat(line, variables, program)
+	r.command = func(n *localkafka.Node, class string, args ...string) []string {
+		variables := []string{
+			marker(n.IDsPath()),
+			logDir(n), // the default is in the Kafka home
+			"JAVA_TOOL_OPTIONS=-Djava.io.tmpdir=" + n.Dir, // a killed JVM does not delete its unpacked libraries
+		}
+		return slices.Concat(r.prefix, variables, w.env, program(n, class), args)
+	}
+
+	var err error
+	r.close, err = deferScript(killProcesses, marker(w.nodesDir()))
+	return r, err
+}
+
+// checkExecutable returns an error if the file system of dir is mounted with noexec.
+func checkExecutable(dir string) error {
+	probe := filepath.Join(dir, "probe")
+	if err := os.WriteFile(probe, nil, 0o700); err != nil {
+		return err
+	}
+	defer os.Remove(probe)
+	if _, err := exec.LookPath(probe); err != nil {
+		return errkind.Refused.Errorf("%s is mounted with noexec, so a JVM cannot load the native libraries that it "+
+			"unpacks there; set TMPDIR to another directory. A broker that uses %[1]s needs -Djava.io.tmpdir for the "+
+			"same reason", filepath.Dir(dir))
+	}
+	return nil
 }
 
 // Bundle is the output of 'apply', together with Kafka's other published jars.
 type Bundle struct {
-	Mode      versions.Mode
+	Target versions.Target
+	// Sums is the path of the bundle's checksum file, whose digest identifies the bundle.
+	Sums      string
 	Classpath []string
 	// Java is the path of the java program.
 	Java string
 }
 
-func (b Bundle) open(context.Context, string, string) (*runtime, error) {
-	classpath := []string{"-cp", strings.Join(b.Classpath, string(os.PathListSeparator))}
-	command := func(n *localkafka.Node, jvmFlags []string, class string, args ...string) []string {
-		return onHost(n, nil, slices.Concat([]string{b.Java}, jvmFlags, classpath, []string{class}, args)...)
+func (b Bundle) open(_ context.Context, w workspace) (*runtime, error) {
+	digest, err := fileDigest(b.Sums)
+	if err := errors.Join(err, checkExecutable(w.dir)); err != nil {
+		return nil, err
 	}
-	return &runtime{command: command, mode: b.Mode}, nil
+	subject := Subject{Kafka: b.Target.Release.String(), Profile: b.Target.Profile, Digest: digest, mode: b.Target.Mode}
+	return onHost(w, subject, func(n *localkafka.Node, class string) []string {
+		// A bundle has no scripts. This is the heap that kafka-run-class.sh gives a class by default.
+		return slices.Concat([]string{b.Java, "-Xmx256M"}, n.RuntimeFlags(b.Classpath), []string{class})
+	})
 }
 
 // Home is the directory of a Kafka installation. It runs with its own scripts, and with the Java that they find.
 type Home string
 
-// scripts maps each main class to the script that starts it.
-var scripts = map[string]string{
-	localkafka.ServerClass:    "kafka-server-start.sh",
-	localkafka.StorageClass:   "kafka-storage.sh",
-	localkafka.ZooKeeperClass: "zookeeper-server-start.sh",
+func (h Home) open(_ context.Context, w workspace) (*runtime, error) {
+	if err := checkExecutable(w.dir); err != nil {
+		return nil, err
+	}
+	return openHome(w, string(h), filepath.Join(string(h), "libs"), "")
 }
 
-func (h Home) open(context.Context, string, string) (*runtime, error) {
-	dir, err := filepath.Abs(string(h))
+func openHome(w workspace, home, origin, digest string) (*runtime, error) {
+	home, err := filepath.Abs(home)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := exec.LookPath(filepath.Join(dir, "bin", scripts[localkafka.ServerClass])); err != nil {
-		return nil, errkind.Invalid.Errorf("expected a bundle, a tarball, a Kafka home or an image: %w", err)
-	}
-	patch, err := host.DeclaredPatch(dir)
+	subject, err := checkJars(home, origin)
 	if err != nil {
 		return nil, err
 	}
-
-	r := &runtime{command: func(n *localkafka.Node, jvmFlags []string, class string, args ...string) []string {
-		return onHost(n, []string{
-			"LOG_DIR=" + filepath.Join(n.Dir, "logs"), // the default is in the Kafka home
-			"KAFKA_OPTS=" + strings.Join(jvmFlags, " "),
-			// These replace defaults that select another collector, or that open a port for JMX.
-			"KAFKA_JVM_PERFORMANCE_OPTS=-Djava.awt.headless=true",
-			"KAFKA_JMX_OPTS=-Djava.awt.headless=true",
-			"KAFKA_HEAP_OPTS=-Xms32m",
-		}, append([]string{filepath.Join(dir, "bin", scripts[class])}, args...)...)
-	}}
-	if patch != nil {
-		r.mode = versions.Mode(patch.Mode)
-	}
-	return r, nil
+	subject.Digest = digest
+	return onHost(w, subject, func(_ *localkafka.Node, class string) []string {
+		return []string{filepath.Join(home, scripts[class])}
+	})
 }
 
 // Tarball is the path of a .tgz file that contains a [Home].
 type Tarball string
 
-func (t Tarball) open(ctx context.Context, temp, cluster string) (*runtime, error) {
-	dir := filepath.Join(temp, artifactDir)
-	if err := os.Mkdir(dir, 0o700); err != nil {
+func (t Tarball) open(ctx context.Context, w workspace) (*runtime, error) {
+	digest, err := fileDigest(string(t))
+	if err := errors.Join(err, checkExecutable(w.dir)); err != nil {
 		return nil, err
 	}
-	file, err := os.Open(string(t))
+	file, err := filepath.Abs(string(t)) // tar takes a relative name with a colon for a remote file
 	if err != nil {
-		return nil, errkind.Invalid.Wrap(err)
+		return nil, err
 	}
-	defer file.Close()
 
 	// This is how its users unpack it.
-	tar := exec.CommandContext(ctx, "tar", "-xzf", "-", "--no-same-owner", "-C", dir)
-	tar.Stdin = file
+	home := w.artifactDir()
+	tar := exec.CommandContext(ctx, "tar", "-xzf", file, "--no-same-owner", "-C", home)
 	if out, err := tar.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("unpack %s: %w: %s", t, err, strings.TrimSpace(string(out)))
 	}
-	if libs, _ := filepath.Glob(filepath.Join(dir, "*", "libs")); len(libs) == 1 {
-		dir = filepath.Dir(libs[0])
+	if libs, _ := filepath.Glob(filepath.Join(home, "*", "libs")); len(libs) == 1 {
+		home = filepath.Dir(libs[0])
 	}
-	return Home(dir).open(ctx, temp, cluster)
+	return openHome(w, home, string(t), digest)
+}
+
+// fileDigest returns the SHA-256 of a file, as sha256:HEX.
+func fileDigest(name string) (string, error) {
+	file, err := safefs.OpenFollowing(name)
+	if err != nil {
+		return "", errkind.Invalid.Wrap(err)
+	}
+	defer file.Close()
+	sum := sha256.New()
+	_, err = io.Copy(sum, file)
+	return fmt.Sprintf("sha256:%x", sum.Sum(nil)), err
 }

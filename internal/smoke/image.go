@@ -1,209 +1,263 @@
 package smoke
 
 import (
-	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	goruntime "runtime"
 	"slices"
 	"strings"
-	"syscall"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 
 	"observer-patch/internal/deploy/image"
+	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/localkafka"
-	"observer-patch/internal/upstream/versions"
 )
 
-// Image is a container image. It runs with its own Java and as its own user, but not through its entry point.
+// Image is a container image. Its nodes run with its own scripts, Java, environment and user.
 type Image struct {
-	// Reference is an archive, an OCI layout, or a name that the engine has or can pull.
+	// Reference is an archive, an OCI layout, or a name. A name such as kafka:test or localhost/kafka:test refers to the
+	// engine's storage. Any other name is resolved in its registry, because the engine's copy may be out of date.
 	Reference string
+	Registry  image.Registry
 	// Platform selects an image, such as linux/arm64. The default is this machine's, or else the only one.
 	Platform string
 	// Engine is podman or docker. The default is the first that is installed.
 	Engine string
+	// SkipCommand leaves out the check of the default command.
+	SkipCommand bool
 }
 
-// container is one container in which all nodes run. It uses the host's network, where they listen on the loopback
-// interface. Its first process waits for the end of its input, so it ends even if this program is killed.
-type container struct {
-	engine, name string
-	// loaded is the name under which an archive was loaded into the engine, or "".
-	loaded string
-	client *exec.Cmd
-	input  io.Closer
+// loadedImage is a copy of an [Image] in the engine's storage. It has a name of our own, so that no image of the user
+// is replaced.
+type loadedImage struct {
+	Image
+	workspace workspace
+	// engine is the path of the engine's client.
+	engine string
+	// id is the tag of the copy, and the start of its containers' names.
+	id     string
+	config *v1.ConfigFile
 }
 
-// findKafka is the script of the container's first process. It prints the directory of Kafka's jars, or an empty line.
-const findKafka = `for jar in "$KAFKA_HOME"/libs/kafka_2.*.jar /opt/kafka/libs/kafka_2.*.jar /*/libs/kafka_2.*.jar \
-  /*/*/libs/kafka_2.*.jar /*/*/*/libs/kafka_2.*.jar /usr/share/java/kafka/kafka_2.*.jar ''; do
-  [ -e "$jar" ] && break
-done
-echo "${jar%/*}"
-read -r _`
+const repository = "localhost/observer-patch-smoke"
 
-// runJava starts a node. The umask lets this program delete the node's files, which may belong to another user.
-const runJava = `umask 0; cd "$0" && echo $$ >pid && exec "${JAVA_HOME:+$JAVA_HOME/bin/}java" "$@"`
+func (l *loadedImage) tag() string              { return repository + ":" + l.id }
+func (l *loadedImage) nodesContainer() string   { return l.id + "-nodes" }
+func (l *loadedImage) commandContainer() string { return l.id + "-command" }
 
-func (i Image) open(ctx context.Context, temp, cluster string) (_ *runtime, err error) {
-	c := &container{name: "observer-patch-smoke-" + strings.ToLower(rand.Text())}
-	if c.engine, err = i.findEngine(); err != nil {
+// run runs a command of the engine.
+func (l *loadedImage) run(ctx context.Context, args ...string) error {
+	_, err := output(ctx, 10*time.Minute, append([]string{l.engine}, args...)...)
+	return err
+}
+
+// runArgs returns the arguments of the engine that start a container with the given further options.
+func (l *loadedImage) runArgs(container string, options ...string) []string {
+	args := []string{
+		"run", "--name", container, "--platform", "linux/" + l.config.Architecture, "--pull", "never", "--stop-timeout", "0",
+	}
+	for _, variable := range l.workspace.env {
+		args = append(args, "--env", variable)
+	}
+	return slices.Concat(args, options, []string{l.tag()})
+}
+
+func (i Image) open(ctx context.Context, w workspace) (*runtime, error) {
+	l := &loadedImage{Image: i, workspace: w, id: "observer-patch-smoke-" + strings.ToLower(rand.Text())}
+	if err := l.findEngine(ctx); err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, c.close())
+	archive := filepath.Join(w.artifactDir(), "image.tar")
+	identity, err := l.save(ctx, archive)
+	if err != nil {
+		return nil, err
+	}
+	subject, home, err := checkImageJars(ctx, archive, filepath.Join(w.artifactDir(), "jars"))
+	if err != nil {
+		return nil, err
+	}
+	subject.Digest, subject.IndexDigest, subject.ImageID = identity.Digest, identity.IndexDigest, identity.ImageID
+
+	r := &runtime{
+		subject:    subject,
+		isEmulated: l.config.Architecture != goruntime.GOARCH,
+		command:    l.scriptCommand(home),
+		prefix:     []string{l.engine, "exec", l.nodesContainer()},
+		image:      l,
+	}
+	// The image cannot be removed while a container uses it, so the last command reports any failure.
+	const remove = `"$1" rm --force --volumes "$2"; "$1" rm --force --volumes "$3"; "$1" rmi "$4"`
+	removeAll, err := deferScript(remove, l.engine, l.commandContainer(), l.nodesContainer(), l.tag())
+	if err != nil {
+		return nil, err
+	}
+	r.close = func() error {
+		if err := removeAll(); err != nil {
+			return fmt.Errorf("remove the image %s and its containers: %w; remove them by hand", l.tag(), err)
 		}
-	}()
-
-	reference, err := i.provide(ctx, c, filepath.Join(temp, artifactDir))
-	if err != nil {
-		return nil, err
-	}
-	const format = `{{.Architecture}} {{index .Config.Labels "` + image.ModeLabel + `"}}`
-	out, err := c.run(ctx, "image", "inspect", "--format", format, reference)
-	if err != nil {
-		return nil, err
-	}
-	architecture, mode, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
-	if !i.accepts(architecture) { // an engine only warns if a registry has no image for the platform
-		return nil, errkind.Refused.Errorf("%s is for %s, and not for %s; build the image for that platform",
-			i.Reference, architecture, i.Platform)
-	}
-	r := &runtime{container: c, mode: versions.Mode(mode), isEmulated: architecture != goruntime.GOARCH}
-
-	libs, err := c.start(ctx, reference, architecture, cluster)
-	switch {
-	case err != nil && r.isEmulated:
-		return nil, errkind.Refused.Errorf("the image is for %s, and this machine is %s; run the test on a machine of that "+
-			"architecture, or install an emulator such as qemu-user-static\n%w", architecture, goruntime.GOARCH, err)
-	case err != nil:
-		return nil, err
-	case libs == "":
-		return nil, errkind.Invalid.Errorf("found no Kafka in %s; expected its jars in a directory such as /opt/kafka/libs",
-			i.Reference)
+		return nil
 	}
 
-	r.command = func(n *localkafka.Node, jvmFlags []string, class string, args ...string) []string {
-		shareWithAll(n.Dir)
-		return slices.Concat(
-			[]string{c.engine, "exec", "--env", "KAFKA_OBSERVER_IDS_FILE=" + n.IDsPath(), c.name, "sh", "-c", runJava, n.Dir},
-			jvmFlags, []string{"-cp", libs + "/*", class}, args)
+	if err := l.run(ctx, "load", "--quiet", "--input", archive); err != nil {
+		_ = removeAll() // fails unless the image was loaded after all
+		return nil, err
+	}
+	if err := l.startContainer(ctx, r); err != nil {
+		return nil, errors.Join(err, r.close())
 	}
 	return r, nil
 }
 
-// accepts reports whether an image of the given architecture is for [Image.Platform].
-func (i Image) accepts(architecture string) bool {
-	if i.Platform == "" {
-		return true
-	}
-	wanted, err := image.ParsePlatforms(i.Platform)
-	return err == nil && len(wanted) == 1 && wanted[0].Architecture == architecture
-}
-
-func (i Image) findEngine() (string, error) {
+func (l *loadedImage) findEngine(ctx context.Context) error {
 	candidates := []string{"podman", "docker"}
-	if i.Engine != "" {
-		candidates = []string{i.Engine}
+	if l.Engine != "" {
+		candidates = []string{l.Engine}
 	}
 	for _, engine := range candidates {
-		if path, err := exec.LookPath(engine); err == nil {
-			return path, nil
+		path, err := exec.LookPath(engine)
+		if err != nil {
+			continue
 		}
+		if _, err := output(ctx, time.Minute, path, "info"); err != nil {
+			return errkind.Refused.Errorf("the container engine does not work; start it, or choose another with "+
+				"--engine: %w", err)
+		}
+		l.engine = path
+		return nil
 	}
-	return "", errkind.Refused.Errorf("an image needs a container engine, but %s is not on PATH; install podman, or test "+
+	return errkind.Refused.Errorf("an image needs a container engine, but %s is not on PATH; install podman, or test "+
 		"the bundle or the tarball", strings.Join(candidates, " or "))
 }
 
-// provide makes the engine have the image, and returns its name there.
-func (i Image) provide(ctx context.Context, c *container, temp string) (string, error) {
-	if _, err := c.run(ctx, "info"); err != nil {
-		return "", errkind.Refused.Errorf("the container engine does not work; start it, or choose another with "+
-			"--engine: %w", err)
-	}
-	if _, err := os.Stat(i.Reference); err != nil {
-		local, err := c.run(ctx, "image", "inspect", "--format", "{{.Architecture}}", i.Reference)
-		if err == nil && i.accepts(strings.TrimSpace(string(local))) {
-			return i.Reference, nil
-		}
-		pull := []string{"pull", "--quiet", i.Reference}
-		if i.Platform != "" {
-			pull = slices.Insert(pull, 1, "--platform", i.Platform)
-		}
-		_, err = c.run(ctx, pull...)
-		return i.Reference, err
-	}
+// isInEngine reports whether ref is the name of an image that no registry can have.
+func isInEngine(ref string) bool {
+	_, err := os.Stat(ref)
+	return err != nil && (!strings.Contains(ref, "/") || strings.HasPrefix(ref, "localhost/"))
+}
 
-	// Load a copy under a name of our own, so that no image of the user is replaced.
-	if err := os.Mkdir(temp, 0o700); err != nil {
-		return "", err
+// save resolves the reference, and writes the image to an archive under the name [loadedImage.tag]. It sets the
+// image's configuration, and returns its digests.
+func (l *loadedImage) save(ctx context.Context, archive string) (Subject, error) {
+	source, temp := l.Reference, filepath.Dir(archive)
+	if isInEngine(source) {
+		source = filepath.Join(temp, "saved.tar")
+		if err := l.run(ctx, "save", "--output", source, "--", l.Reference); err != nil {
+			return Subject{}, errkind.Invalid.Errorf("%w; the name of an image in a registry must include the registry", err)
+		}
 	}
-	opened, err := image.Open(ctx, i.Reference, image.Registry{}, temp)
+	opened, err := image.Open(ctx, source, l.Registry, temp)
 	if err != nil {
-		return "", err
+		return Subject{}, err
 	}
 	var platforms []string
-	if i.Platform != "" || len(opened.Images) > 1 {
-		platforms = []string{cmp.Or(i.Platform, "local")}
+	if l.Platform != "" || len(opened.Images) > 1 {
+		platforms = []string{cmp.Or(l.Platform, "local")}
 	}
 	selected, err := opened.SelectPlatforms(platforms)
 	if err != nil {
-		return "", err
+		return Subject{}, err
+	}
+	if len(selected) != 1 {
+		return Subject{}, errkind.Invalid.Errorf("--platform %s selects %d images; test one at a time",
+			l.Platform, len(selected))
 	}
 
-	file, tag := filepath.Join(temp, "image.tar"), name.MustParseReference("localhost/smoke").Context().Tag(c.name)
-	if err := tarball.WriteToFile(file, tag, selected[0]); err != nil {
-		return "", err
+	img := selected[0]
+	if l.config, err = img.ConfigFile(); err != nil {
+		return Subject{}, err
 	}
-	c.loaded = tag.String()
-	_, err = c.run(ctx, "load", "--quiet", "--input", file)
-	return c.loaded, err
+	digest, digestErr := img.Digest()
+	id, idErr := img.ConfigName()
+	s := Subject{ImageID: id.String()}
+	if source == l.Reference { // an engine exports a new manifest, whose digest identifies nothing
+		s.Digest = digest.String()
+	}
+	if opened.Digest != s.Digest {
+		s.IndexDigest = opened.Digest
+	}
+	tag := name.MustParseReference(repository).Context().Tag(l.id)
+	return s, errors.Join(digestErr, idErr, tarball.WriteToFile(archive, tag, img))
 }
 
-// start starts the container, and returns the directory of Kafka's jars in it, or "".
-func (c *container) start(ctx context.Context, reference, architecture, cluster string) (libs string, err error) {
-	shareWithAll(cluster)
-	c.client = exec.CommandContext(context.WithoutCancel(ctx), c.engine, "run", "--interactive", "--rm", "--name", c.name,
-		"--platform", "linux/"+architecture, "--pull", "never", "--network", "host", "--security-opt", "label=disable",
-		"--volume", cluster+":"+cluster, "--entrypoint", "sh", reference, "-c", findKafka)
-	c.client.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // close ends it, and not the user's Ctrl-C
-	var stderr bytes.Buffer
-	c.client.Stderr = &stderr
-	output, err := c.client.StdoutPipe()
+// checkImageJars checks the jars of every Kafka home in an image archive. It returns the path of the first home.
+func checkImageJars(ctx context.Context, archive, temp string) (_ Subject, home string, _ error) {
+	img, err := tarball.ImageFromPath(archive, nil)
 	if err != nil {
-		return "", err
+		return Subject{}, "", err
 	}
-	if c.input, err = c.client.StdinPipe(); err != nil {
-		return "", err
-	}
-	if err := c.client.Start(); err != nil {
-		return "", err
+	files, err := image.Extract(ctx, img, temp)
+	if err != nil {
+		return Subject{}, "", err
 	}
 
-	stop := context.AfterFunc(ctx, func() { _ = c.client.Process.Signal(syscall.SIGTERM) }) // the engine may hang
-	defer stop()
-	line, err := bufio.NewReader(output).ReadString('\n')
-	if err != nil {
-		return "", fmt.Errorf("the container does not start: %w: %s", c.client.Wait(), bytes.TrimSpace(stderr.Bytes()))
+	var subjects []Subject
+	for _, dir := range files.Dirs {
+		copied, _, err := files.Home(dir)
+		if err != nil {
+			return Subject{}, "", err
+		}
+		subject, err := checkJars(copied, files.Root+dir)
+		if err != nil {
+			return Subject{}, "", err
+		}
+		subjects = append(subjects, subject)
 	}
-	return strings.TrimSpace(line), nil
+	return subjects[0], path.Join(files.Root, libs.KafkaHome(files.Tree, files.Dirs[0])), nil
 }
 
-// shareWithAll lets the image's user write below dir. A parent directory keeps other users of this host out.
+// startContainer starts the container in which all nodes run. It uses this machine's network, where they listen on the
+// loopback interface. Its first process only waits.
+func (l *loadedImage) startContainer(ctx context.Context, r *runtime) error {
+	nodes := l.workspace.nodesDir()
+	shareWithAll(nodes)
+	args := l.runArgs(l.nodesContainer(), "--detach", "--interactive", "--network", "host",
+		"--security-opt", "label=disable", "--volume", nodes+":"+nodes, "--entrypoint", "sh")
+	err := l.run(ctx, append(args, "-c", "read -r _")...)
+	if err == nil {
+		_, err = r.shell(ctx, ":") // the engine does not report that the first process has the wrong architecture
+	}
+
+	switch {
+	case err == nil:
+		return nil
+	case r.isEmulated:
+		return errkind.Refused.Errorf("the image is for %s, and this machine is %s; run the test on a machine of that "+
+			"architecture, or install an emulator such as qemu-user-static\n%w", l.config.Architecture, goruntime.GOARCH, err)
+	}
+	return fmt.Errorf("the image's user cannot run sh in a container: %w", err)
+}
+
+// scriptCommand returns a [localkafka.Spec.Command] that runs the scripts of a Kafka home in the container.
+func (l *loadedImage) scriptCommand(home string) func(*localkafka.Node, string, ...string) []string {
+	setsLogDir := slices.ContainsFunc(slices.Concat(l.config.Config.Env, l.workspace.env), func(variable string) bool {
+		return strings.HasPrefix(variable, "LOG_DIR=")
+	})
+	return func(n *localkafka.Node, class string, args ...string) []string {
+		shareWithAll(filepath.Dir(n.Dir))
+		line := []string{l.engine, "exec", "--env", marker(n.IDsPath())}
+		if !setsLogDir { // the Kafka home is read-only in images whose orchestrator sets the variable, such as Strimzi's
+			line = append(line, "--env", logDir(n))
+		}
+		// The umask lets this program delete the node's files, which may belong to another user.
+		line = append(line, l.nodesContainer(), "sh", "-c", `umask 0; exec "$@"`, "sh", path.Join(home, scripts[class]))
+		return append(line, args...)
+	}
+}
+
+// shareWithAll lets the image's user write below dir. A parent directory keeps other users of this machine out.
 func shareWithAll(dir string) {
 	_ = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.Type()&fs.ModeSymlink == 0 {
@@ -211,30 +265,4 @@ func shareWithAll(dir string) {
 		}
 		return nil
 	})
-}
-
-// withPID runs a shell command in the container, in which $pid is a node's process.
-func (c *container) withPID(ctx context.Context, n *localkafka.Node, script string) ([]byte, error) {
-	return c.run(ctx, "exec", c.name, "sh", "-c", `read -r pid <"$0/pid" && `+script, n.Dir)
-}
-
-// run runs a command of the engine, and returns its standard output.
-func (c *container) run(ctx context.Context, args ...string) ([]byte, error) {
-	out, err := exec.CommandContext(ctx, c.engine, args...).Output()
-	if exit, failed := errors.AsType[*exec.ExitError](err); failed {
-		return nil, fmt.Errorf("%s %s: %s", filepath.Base(c.engine), args[0], bytes.TrimSpace(exit.Stderr))
-	}
-	return out, err
-}
-
-// close removes the container, and the image if it was loaded for it.
-func (c *container) close() (err error) {
-	if c.input != nil {
-		_ = c.input.Close() // both fail if the container has ended already
-		_ = c.client.Wait()
-	}
-	if c.loaded != "" {
-		_, err = c.run(context.Background(), "rmi", c.loaded)
-	}
-	return err
 }

@@ -94,18 +94,8 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 		return nil, err
 	}
 
-	report := &Report{Home: h.Dir, Jars: []PatchedJar{}, Installation: installed.String(), Findings: []Finding{}}
-	report.Release, report.Scala = h.release()
-	for _, f := range h.files {
-		if f.patch != nil {
-			report.Patched = true
-			report.Jars = append(report.Jars, PatchedJar{Name: f.name, Patch: *f.patch})
-			if report.Patch == nil || f.classes[coreClass] {
-				report.Patch = f.patch
-			}
-		}
-	}
-
+	report := h.newReport()
+	report.Installation = installed.String()
 	report.checkModules(h)
 	report.checkPatches()
 	report.checkStock(h, stock)
@@ -125,6 +115,45 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 		return slices.Index(rank, a.Severity) - slices.Index(rank, b.Severity)
 	})
 	return report, nil
+}
+
+// CheckJars returns the errors that [Home.Diagnose] would report about missing, damaged, duplicate and partly patched
+// jars in home. It needs no published jars. origin replaces the path of the libs directory in the error, because home
+// may be a temporary copy.
+func CheckJars(home, origin string) error {
+	h, err := Open(home)
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	if err := h.scan(); err != nil {
+		return err
+	}
+
+	report := h.newReport()
+	report.checkModules(h)
+	report.checkPatches()
+	var errs []error
+	for _, f := range report.Findings {
+		errs = append(errs, fmt.Errorf("%s; %s", strings.ReplaceAll(f.Text, h.Libs, origin), f.Remedy))
+	}
+	return errors.Join(errs...)
+}
+
+// newReport returns a report that describes the patched jars, and has no findings yet.
+func (h *Home) newReport() *Report {
+	report := &Report{Home: h.Dir, Jars: []PatchedJar{}, Findings: []Finding{}}
+	report.Release, report.Scala = h.release()
+	for _, f := range h.files {
+		if f.patch != nil {
+			report.Patched = true
+			report.Jars = append(report.Jars, PatchedJar{Name: f.name, Patch: *f.patch})
+			if report.Patch == nil || f.classes[coreClass] {
+				report.Patch = f.patch
+			}
+		}
+	}
+	return report
 }
 
 // checkModules reports unreadable, missing, duplicate and partially patched modules.

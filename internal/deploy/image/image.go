@@ -34,9 +34,6 @@ const jdkLabel = "observer-patch.jdk"
 // filesDir is where the files of a platform are unpacked, below its temporary directory.
 const filesDir = "files"
 
-// ModeLabel is the label whose value is the bundle's mode: kraft, zk or both.
-const ModeLabel = "observer-patch.mode"
-
 // Spec holds the inputs of [Build].
 type Spec struct {
 	// Bundle provides the patched jars.
@@ -417,7 +414,7 @@ func bundleLabels(s bundle.Statement) map[string]string {
 		"observer-patch.generation":            fmt.Sprint(d.Internal.Generation),
 		"observer-patch.hooks.sha256":          d.Internal.HooksSHA256,
 		"observer-patch.profile":               d.External.Profile,
-		ModeLabel:                              d.External.Mode,
+		"observer-patch.mode":                  d.External.Mode,
 		"observer-patch.proof":                 d.External.Proof,
 		"observer-patch.tool":                  s.Tool(),
 	}

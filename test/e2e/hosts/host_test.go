@@ -75,18 +75,13 @@ func (h *host) setenv(entries ...string) { h.env = append(h.env, entries...) }
 // parent of the package's bin directory.
 func (h *host) install(spec string) string {
 	h.t.Helper()
-	conda, err := exec.LookPath("micromamba")
-	if err != nil {
-		conda = tier.Program(h.t, "conda")
-	}
-
 	name, _, _ := strings.Cut(spec, "=")
 	prefix := filepath.Join(h.dir, name)
-	args := []string{"create", "-q", "-y", "--override-channels", "-c", "conda-forge", "-p", prefix, spec}
+	args := []string{spec}
 	if name == "gradle" {
 		args = append(args, "--no-deps") // it would bring its own JDK
 	}
-	framework.Exec(h.t, conda, args...)
+	framework.InstallFromConda(h.t, prefix, args...)
 	h.path = prefix + "/bin:" + h.path
 	return prefix
 }

@@ -1,4 +1,4 @@
-// This file builds the unpatched base images for the tests, from Debian packages and Kafka's published jars.
+// This file builds the unpatched images and Kafka homes for the tests, from Debian packages and published jars.
 
 package image
 
@@ -69,11 +69,27 @@ func buildBase(t *testing.T, version, arch, image string) {
 	run(t, "podman", "import", "--os=linux", "--arch="+arch, filepath.Join(dir, "java.tar"), java)
 
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "context"), os.DirFS("testdata/base")))
-	framework.CopyStockJars(t, version, filepath.Join(dir, "context", "libs"))
+	framework.CopyStockJars(t, version, filepath.Join(dir, "context", "kafka", "libs"))
 	emulated := ""
 	if arch != runtime.GOARCH {
 		emulated = "yes"
 	}
 	run(t, "podman", "build", "--network=host", "--platform=linux/"+arch,
 		"--build-arg=JAVA="+java, "--build-arg=EMULATED="+emulated, "-t", image, filepath.Join(dir, "context"))
+}
+
+// stockHome returns a new Kafka home with the published jars, and with substitutes for Kafka's scripts.
+func stockHome(t *testing.T, version string) string {
+	t.Helper()
+	home := filepath.Join(t.TempDir(), "kafka_2.13-"+version)
+	require.NoError(t, os.CopyFS(home, os.DirFS(framework.RepositoryPath(t, "test/e2e/image/testdata/base/kafka"))))
+	framework.CopyStockJars(t, version, filepath.Join(home, "libs"))
+	return home
+}
+
+// pack writes a tarball of a Kafka home next to it, and returns the tarball's path.
+func pack(t *testing.T, home string) string {
+	t.Helper()
+	run(t, "tar", "-I", "gzip -1", "-cf", home+".tgz", "-C", filepath.Dir(home), filepath.Base(home))
+	return home + ".tgz"
 }

@@ -26,7 +26,7 @@ type broker struct{ name, addr string }
 func start(t *testing.T, image string) broker {
 	t.Helper()
 	return startWith(t, image, func(client, controller int) []string {
-		return []string{image, "/opt/kafka/bin/kafka-server-start.sh", fmt.Sprint(client), fmt.Sprint(controller)}
+		return []string{image, "/etc/kafka/start", fmt.Sprint(client), fmt.Sprint(controller)}
 	})
 }
 

@@ -46,7 +46,8 @@ func requireImageFromJRE(t *testing.T, arch string) string {
 
 	archive := filepath.Join(dir, "kafka.tar")
 	image := startRegistry(t) + "/kafka:jre"
-	command := []string{"image", framework.Bundle(t, framework.Version), "--tarball", distribution(t)}
+	tarball := pack(t, stockHome(t, framework.Version))
+	command := []string{"image", framework.Bundle(t, framework.Version), "--tarball", tarball}
 	command = append(command, "--add-library", "io.prometheus.jmx:jmx_prometheus_javaagent:1.0.1")
 	clitest.MustRun(t, append(command, "--base", jre, "--out", archive, "--push", image)...)
 
@@ -95,22 +96,3 @@ controller.listener.names=CONTROLLER
 log.dirs=/var/lib/kafka/data
 initial.broker.registration.timeout.ms=600000
 `
-
-// distribution returns a Kafka tarball with the published jars and substitutes for Kafka's scripts. Like the originals,
-// the scripts write a GC log to LOG_DIR, and they accept the same arguments.
-func distribution(t *testing.T) string {
-	dir := t.TempDir()
-	framework.CopyStockJars(t, framework.Version, filepath.Join(dir, "kafka", "libs"))
-	require.NoError(t, os.Mkdir(filepath.Join(dir, "kafka", "bin"), 0o755))
-
-	classes := map[string]string{"kafka-storage.sh": "kafka.tools.StorageTool", "kafka-server-start.sh": "kafka.Kafka"}
-	for script, class := range classes {
-		text := "#!/bin/bash\nexec $JAVA_HOME/bin/java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC -Xmx256m " +
-			"-Xlog:gc:file=${LOG_DIR:-/opt/kafka/logs}/gc.log $KAFKA_OPTS -cp '/opt/kafka/libs/*' " + class + ` "$@"`
-		require.NoError(t, os.WriteFile(filepath.Join(dir, "kafka", "bin", script), []byte(text), 0o755))
-	}
-
-	tarball := filepath.Join(dir, "kafka.tgz")
-	run(t, "tar", "-czf", tarball, "-C", dir, "kafka")
-	return tarball
-}

@@ -59,26 +59,16 @@ func sentinelDownloads(t *testing.T, kind, tool string) (string, error) {
 	return string(out), err
 }
 
-// publishDistribution writes an archive with the published jars and scripts of our own, and its checksum, to dir.
+// publishDistribution writes the tarball of a stock Kafka home, and its checksum, to dir.
 func publishDistribution(t *testing.T, dir string) (archive string) {
 	t.Helper()
-	name := "kafka_2.13-" + framework.Version
-	home := filepath.Join(dir, name)
-	framework.CopyStockJars(t, framework.Version, filepath.Join(home, "libs"))
-	require.NoError(t, os.Mkdir(filepath.Join(home, "bin"), 0o755))
-	for script, class := range map[string]string{
-		"kafka-storage.sh": "kafka.tools.StorageTool", "kafka-server-start.sh": "kafka.Kafka",
-	} {
-		// Like upstream's scripts, these write to the Kafka home unless LOG_DIR is set.
-		text := "#!/bin/sh\nmkdir -p \"${LOG_DIR:-${0%/*}/../logs}\"\n" +
-			`exec "${JAVA_HOME:+$JAVA_HOME/bin/}java" $KAFKA_OPTS -cp "${0%/*}/../libs/*" ` + class + ` "$@"`
-		require.NoError(t, os.WriteFile(filepath.Join(home, "bin", script), []byte(text), 0o755))
-	}
-	archive = home + ".tgz"
-	framework.Exec(t, "tar", "-czf", archive, "-C", dir, name)
+	packed := pack(t, stockHome(t, framework.Version))
+	archive = filepath.Join(dir, filepath.Base(packed))
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	require.NoError(t, os.Rename(packed, archive))
 	content, err := os.ReadFile(archive)
 	require.NoError(t, err)
-	checksum := fmt.Appendf(nil, "%s.tgz: %X\n", name, sha512.Sum512(content))
+	checksum := fmt.Appendf(nil, "%s: %X\n", filepath.Base(archive), sha512.Sum512(content))
 	require.NoError(t, os.WriteFile(archive+".sha512", checksum, 0o644))
 	return archive
 }

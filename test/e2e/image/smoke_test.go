@@ -1,17 +1,19 @@
 package image
 
 import (
-	"archive/zip"
-	"bytes"
 	"encoding/json"
-	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
-	"regexp"
 	"runtime"
+	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
+	"github.com/google/go-containerregistry/pkg/crane"
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -20,38 +22,209 @@ import (
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
-	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
 
-// requireSmoke requires that an artifact passes the smoke test, and that no file remains.
-func requireSmoke(t *testing.T, args ...string) (result smoke.Result) {
-	t.Helper()
-	temp := t.TempDir()
-	t.Setenv("TMPDIR", temp)
-	out := clitest.MustRun(t, append([]string{"smoke", "-o", "json"}, args...)...)
-	require.NoError(t, json.Unmarshal([]byte(out), &result))
-	t.Logf("%+v", result)
-
-	assert.Equal(t, []smoke.Check{smoke.Starts, smoke.Observes, smoke.Codecs, smoke.Promotion}, result.Passed)
-	left, _ := filepath.Glob(filepath.Join(temp, "observer-patch-smoke-*"))
-	assert.Empty(t, left)
-	return result
-}
+// oldest is the oldest supported Kafka version. Its default bundle is patched for both modes.
+const oldest = "3.6.2"
 
 func TestSmokeOfABundle(t *testing.T) {
 	tier.CI(t)
+	t.Setenv("JAVA_TOOL_OPTIONS", "-XX:+NoSuchOption") // the caller's options are not meant for the brokers
 	assert.Equal(t, versions.Full, requireSmoke(t, framework.Bundle(t, framework.Version)).Profile)
 }
 
-func TestSmokeOfImages(t *testing.T) {
-	tier.Shard(t, "images")
-	for _, version := range []string{"3.6.2", "latest"} {
-		t.Run(version, func(t *testing.T) {
-			requireContainers(t)
-			result := requireSmoke(t, minimalImage(t, version, runtime.GOARCH))
+func TestSmokePassesUnusualArtifacts(t *testing.T) {
+	tier.Shard(t, "smoke")
+	requireContainers(t)
+	image := patchedImage(t, framework.Version)
+
+	for name, test := range map[string]struct {
+		artifact artifact
+		check    func(*testing.T, smoke.Result)
+	}{
+		"the newest version": {
+			func(t *testing.T) []string { return []string{imageArchive(t, "latest", runtime.GOARCH)} },
+			func(t *testing.T, r smoke.Result) {
+				assert.Equal(t, &smoke.DefaultCommand{Line: []string{"/etc/kafka/start"}}, r.DefaultCommand)
+				assert.Equal(t, 1000, r.Clusters[0].User)
+			},
+		},
+		"the oldest version, in both modes": {
+			func(t *testing.T) []string { return []string{imageArchive(t, oldest, runtime.GOARCH)} },
+			requireBothModes,
+		},
+		"a Kafka home on Java 8": {
+			func(t *testing.T) []string { return []string{patchedHome(t, oldest), "--env", "JAVA_HOME=" + java8(t)} },
+			func(t *testing.T, r smoke.Result) {
+				requireBothModes(t, r)
+				assert.Contains(t, r.Clusters[0].Java, " 1.8.0")
+			},
+		},
+		"G1 in JAVA_TOOL_OPTIONS": {artifact: derived(image, "ENV JAVA_TOOL_OPTIONS=-XX:+UseG1GC")},
+		"a large heap, and a script that does not replace itself": {artifact: homeWith(
+			editScript("kafka-server-start.sh", `exec `, "KAFKA_HEAP_OPTS='-Xms2G -Xmx2G' "))},
+		"a JMX port that is turned off for the test": {
+			derived(image, "ENV JMX_PORT="+freePort(t), "--env", "JMX_PORT="),
+			func(t *testing.T, r smoke.Result) { assert.Equal(t, []string{"JMX_PORT"}, r.Variables) },
+		},
+		"Strimzi's layout, with a read-only home and no command": {
+			derived(image, "USER root\nRUN chown -R root:root /opt/kafka\nUSER 1001\nCMD [\"/bin/bash\"]"),
+			func(t *testing.T, r smoke.Result) {
+				assert.NotEmpty(t, r.DefaultCommand.NotTested)
+				assert.Equal(t, 1001, r.Clusters[0].User)
+			},
+		},
+		"a default command that needs a mount, and is skipped": {
+			derived(image, `CMD ["cat", "/run/secrets/key"]`, "--skip-default-command"),
+			func(t *testing.T, r smoke.Result) { assert.NotEmpty(t, r.DefaultCommand.NotTested) },
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			result := requireSmoke(t, test.artifact(t)...)
 			assert.Equal(t, versions.Minimal, result.Profile)
-			assert.NotContains(t, run(t, "podman", "ps", "--all")+run(t, "podman", "images"), "observer-patch-smoke")
+			if test.check != nil {
+				test.check(t, result)
+			}
+		})
+	}
+}
+
+func requireBothModes(t *testing.T, r smoke.Result) {
+	modes := lo.Map(r.Clusters, func(c smoke.Cluster, _ int) versions.Mode { return c.Mode })
+	require.Equal(t, []versions.Mode{versions.KRaft, versions.ZK}, modes)
+}
+
+func TestSmokeFailsBrokenArtifacts(t *testing.T) {
+	tier.Shard(t, "smoke")
+	requireContainers(t)
+	image := patchedImage(t, framework.Version)
+	metadataJar := "kafka-metadata-" + framework.Version
+
+	for name, test := range map[string]struct {
+		artifact artifact
+		// cause is a word that the error must have.
+		cause string
+		// isStatic is set if the defect is found before anything runs, so that there is no log.
+		isStatic bool
+	}{
+		"a user who cannot write the home": {artifact: derived(image, "USER 10001"), cause: "Permission denied"},
+		"a second garbage collector": {
+			artifact: derived(image, "ENV JAVA_TOOL_OPTIONS=-XX:+UseSerialGC"), cause: "Multiple garbage collectors",
+		},
+		"a default command that does not exist": {artifact: derived(image, `CMD ["/etc/kafka/run"]`), cause: "no such file"},
+		"a default command that ends at once": {
+			artifact: derived(image, `CMD ["sh", "-c", "/etc/kafka/start &"]`), cause: "exit status 0",
+		},
+		"a default command that starts stock jars": {
+			artifact: withStockJars(image, `CMD ["env", "CLASSPATH=/stock/*", "/etc/kafka/start"]`), cause: "stock jars",
+		},
+		"a LOG_DIR that cannot be written": {
+			artifact: derived(image, "ENV LOG_DIR=/var/log/kafka\nCMD [\"bash\"]"), cause: "/var/log/kafka",
+		},
+		"a JMX port in the image": {
+			artifact: derived(image, "ENV JMX_PORT="+freePort(t), "--skip-default-command"), cause: "--env JMX_PORT=",
+		},
+		"a stock controller ahead on the class path": {
+			artifact: withStockJars(image, "ENV CLASSPATH=/stock/"+metadataJar+".jar", "--skip-default-command"),
+			cause:    `"controller"`,
+		},
+		"a stock jar in the image's libs": {
+			artifact: withStockJars(image, "RUN cp /stock/"+metadataJar+".jar /opt/kafka/libs/zz.bak"),
+			cause:    "zz.bak", isStatic: true,
+		},
+		"a stock jar in the home's libs": {
+			artifact: homeWith(func(t *testing.T, home string) {
+				run(t, "cp", filepath.Join(stockHome(t, framework.Version), "libs", metadataJar+".jar"),
+					filepath.Join(home, "libs", metadataJar+"-orig.jar"))
+			}),
+			cause: "-orig.jar", isStatic: true,
+		},
+		"stock jars": {
+			artifact: func(t *testing.T) []string { return []string{stockHome(t, framework.Version)} },
+			cause:    "observer patch", isStatic: true,
+		},
+		"no zookeeper-jute": {
+			artifact: func(t *testing.T) []string {
+				home := patchedHome(t, oldest)
+				require.NoError(t, os.Remove(findJar(t, home, "zookeeper-jute")))
+				return []string{home}
+			},
+			cause: "org/apache/jute",
+		},
+		"a damaged zstd":  {artifact: homeWith(editJar("zstd-jni", damageLibrary)), cause: "UnsatisfiedLinkError"},
+		"a damaged lz4":   {artifact: homeWith(editJar("lz4-java", damageLibrary)), cause: "liblz4-java"},
+		"too old a Java":  {artifact: homeWith(editJar("kafka_2.13", requireNewerJava)), cause: "UnsupportedClassVersionError"},
+		"no start script": {artifact: homeWith(removeFile("bin/kafka-server-start.sh")), cause: "kafka-server-start.sh"},
+		"a start script that leaves a daemon": {
+			artifact: homeWith(editScript("kafka-server-start.sh", `exec (.*)`, "setsid $1 &")), cause: "exit status 0",
+		},
+		"a script that never returns": {
+			artifact: homeWith(editScript("kafka-storage.sh", `exec .*`, "echo waiting for NFS; sleep 9999; exit")),
+			cause:    "waiting for NFS",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			result, files := runSmoke(t, test.artifact(t)...)
+
+			require.Equal(t, exit.Failed, result.Code)
+			assert.Contains(t, result.Stderr, test.cause)
+			isShownLog := func(file string) bool { return filepath.Ext(file) == ".log" && strings.Contains(result.Stderr, file) }
+			assert.Equal(t, !test.isStatic, slices.ContainsFunc(files, isShownLog), "the error gives the path of a log")
+		})
+	}
+}
+
+// A moved tag must not be confused with the engine's older copy, which passes the test of the jars.
+func TestSmokeResolvesATagInItsRegistry(t *testing.T) {
+	tier.Shard(t, "smoke")
+	requireContainers(t)
+	image, name := patchedImage(t, framework.Version), startRegistry(t)+"/kafka:1"
+	run(t, "podman", "tag", image, name)
+	t.Cleanup(func() { remove(t, name) })
+	push(t, derive(t, image, "localhost/observer-patch-test/moved", "USER 10001\n"), name)
+	digest, err := crane.Digest(name)
+	require.NoError(t, err)
+
+	result, _ := runSmoke(t, name)
+
+	assert.Equal(t, exit.Failed, result.Code)
+	assert.Contains(t, result.Stdout, digest)
+}
+
+func TestSmokeRefusesATemporaryDirectoryWithNoexec(t *testing.T) {
+	tier.Shard(t, "smoke")
+	dir := t.TempDir()
+	tier.Requires(t, exec.Command("mount", "-t", "tmpfs", "-o", "noexec", "tmpfs", dir).Run())
+	t.Cleanup(func() { framework.Exec(t, "umount", dir) })
+	home := patchedHome(t, framework.Version)
+	t.Setenv("TMPDIR", dir)
+
+	result := clitest.Run(t, "smoke", home)
+
+	assert.Equal(t, exit.Refused, result.Code)
+	assert.Contains(t, result.Stderr, "noexec")
+}
+
+func TestSmokeLeavesNothingWhenItIsKilled(t *testing.T) {
+	tier.Shard(t, "smoke")
+	requireContainers(t)
+	for name, artifact := range map[string]artifact{
+		"an image":     derived(patchedImage(t, framework.Version), "USER appuser"),
+		"a Kafka home": homeWith(editScript("kafka-server-start.sh", `exec `, "")),
+	} {
+		t.Run(name, func(t *testing.T) {
+			cmd := exec.Command(framework.Tool(t), append([]string{"smoke"}, artifact(t)...)...)
+			cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
+			before := brokers(t)
+			require.NoError(t, cmd.Start())
+			require.Eventually(t, func() bool { return brokers(t) > before }, 3*time.Minute, time.Second)
+
+			require.NoError(t, cmd.Process.Signal(syscall.SIGKILL))
+			_ = cmd.Wait()
+
+			isClean := func() bool { return brokers(t) <= before && !engineHasLeftovers(t) }
+			assert.Eventually(t, isClean, time.Minute, time.Second)
 		})
 	}
 }
@@ -60,90 +233,64 @@ func TestSmokeUnderEmulation(t *testing.T) {
 	tier.Shard(t, "emulation")
 	requireContainers(t)
 	arch := map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
-	result := requireSmoke(t, minimalImage(t, framework.Version, arch))
-	assert.Equal(t, map[string]string{"arm64": "aarch64", "amd64": "amd64"}[arch], result.Architecture)
-}
-
-// minimalImage returns the archive of an image with the default profile.
-func minimalImage(t *testing.T, version, arch string) string {
-	version = maventest.Target(t, version).Release.String()
-	base, archive := filepath.Join(t.TempDir(), "base"), filepath.Join(t.TempDir(), "kafka.tar")
-	run(t, "podman", "save", "--format=oci-dir", "--uncompressed", "-o", base, kafkaBase(t, version, arch))
-	clitest.MustRun(t, "image", framework.BundleWith(t, version, versions.Minimal), "--base", base, "--out", archive)
-	return archive
-}
-
-func TestSmokeFailsWithTheCause(t *testing.T) {
-	tier.Shard(t, "images")
-	// editJar returns a change to the entries of the jar with the given prefix.
-	editJar := func(prefix string, edit func(entry string, content []byte) []byte) func(*testing.T, string) {
-		return func(t *testing.T, home string) {
-			clitest.MustRun(t, "install", framework.BundleWith(t, framework.Version, versions.Minimal), "--kafka-home", home)
-			jars, _ := filepath.Glob(filepath.Join(home, "libs", prefix+"*.jar"))
-			require.Len(t, jars, 1)
-			rewriteJar(t, jars[0], edit)
-		}
-	}
-	breakLibrary := func(entry string, content []byte) []byte {
-		if strings.HasSuffix(entry, ".so") {
-			return content[:100]
-		}
-		return content
-	}
-
-	for name, test := range map[string]struct {
-		change func(t *testing.T, home string)
-		cause  string
-	}{
-		"stock jars": {func(*testing.T, string) {}, "do not run the observer patch"},
-		"zstd":       {editJar("zstd-jni", breakLibrary), "UnsatisfiedLinkError"},
-		"lz4":        {editJar("lz4-java", breakLibrary), "liblz4-java"},
-		"an old Java": {editJar("kafka_2.13", func(entry string, content []byte) []byte {
-			if strings.HasSuffix(entry, ".class") {
-				content[7] = 99 // the class file version
-			}
-			return content
-		}), "UnsupportedClassVersionError"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			home := strings.TrimSuffix(publishDistribution(t, t.TempDir()), ".tgz")
-			test.change(t, home)
-			t.Setenv("TMPDIR", t.TempDir())
-
-			result := clitest.Run(t, "smoke", home)
-
-			t.Log(result.Stderr)
-			require.Equal(t, exit.Failed, result.Code)
-			assert.Contains(t, result.Stderr, test.cause)
-			assert.FileExists(t, regexp.MustCompile(`\S+/node\.log`).FindString(result.Stderr))
-			assert.NoDirExists(t, filepath.Join(home, "logs"))
-		})
-	}
-}
-
-func rewriteJar(t *testing.T, path string, edit func(entry string, content []byte) []byte) {
-	in, err := zip.OpenReader(path)
-	require.NoError(t, err)
-	defer in.Close()
-
-	var buffer bytes.Buffer
-	out := zip.NewWriter(&buffer)
-	for _, entry := range in.File {
-		reader, err := entry.Open()
-		require.NoError(t, err)
-		content, err := io.ReadAll(reader)
-		require.NoError(t, err)
-		writer, err := out.Create(entry.Name)
-		require.NoError(t, err)
-		_, err = writer.Write(edit(entry.Name, content))
-		require.NoError(t, err)
-	}
-	require.NoError(t, out.Close())
-	require.NoError(t, os.WriteFile(path, buffer.Bytes(), 0o644))
+	cluster := requireSmoke(t, imageArchive(t, framework.Version, arch)).Clusters[0]
+	assert.Equal(t, map[string]string{"arm64": "aarch64", "amd64": "amd64"}[arch], cluster.Architecture)
+	assert.True(t, cluster.Emulated)
 }
 
 func TestSmokeOfAnImageNeedsAnEngine(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	result := clitest.Run(t, "smoke", "example.org/kafka:4.1.0")
 	assert.Equal(t, exit.Refused, result.Code, result.Stderr)
+}
+
+// requireSmoke requires that an artifact passes every check, and that no file remains.
+func requireSmoke(t *testing.T, args ...string) (result smoke.Result) {
+	t.Helper()
+	outcome, files := runSmoke(t, append(args, "-o", "json")...)
+	require.Equal(t, exit.Done, outcome.Code)
+	require.NoError(t, json.Unmarshal([]byte(outcome.Stdout), &result))
+
+	require.NotEmpty(t, result.Clusters)
+	for _, cluster := range result.Clusters {
+		assert.Equal(t, []smoke.Check{smoke.Starts, smoke.Controller, smoke.Observes, smoke.Codecs, smoke.Promotion},
+			cluster.Passed)
+	}
+	assert.Empty(t, files)
+	return result
+}
+
+// runSmoke runs the command, and requires that it leaves no process, container or image, and writes no logs to a Kafka
+// home. It returns the files that remain.
+func runSmoke(t *testing.T, args ...string) (result clitest.Result, files []string) {
+	t.Helper()
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	result = clitest.Run(t, append([]string{"smoke"}, args...)...)
+	t.Log(result.Output())
+
+	assert.Empty(t, processesWith(t, "environ", temp+"/observer-patch-smoke-"))
+	assert.NoDirExists(t, filepath.Join(args[0], "logs"))
+	if os.Getenv("CONTAINERS_CONF") != "" {
+		assert.False(t, engineHasLeftovers(t))
+	}
+	found := run(t, "find", temp, "-path", "*/observer-patch-smoke-*")
+	return result, strings.Fields(found)
+}
+
+func engineHasLeftovers(t *testing.T) bool {
+	return strings.Contains(run(t, "podman", "ps", "--all")+run(t, "podman", "images"), "observer-patch-smoke")
+}
+
+// brokers counts the brokers that were started by the tests' scripts.
+func brokers(t *testing.T) int { return len(processesWith(t, "cmdline", "/gc.log")) }
+
+// processesWith returns the given file in /proc of each process in which that file contains text.
+func processesWith(t *testing.T, file, text string) []string {
+	paths, err := filepath.Glob("/proc/[0-9]*/" + file)
+	require.NoError(t, err)
+	return slices.DeleteFunc(paths, func(path string) bool {
+		content, _ := os.ReadFile(path) // the process may have ended
+		return !strings.Contains(string(content), text)
+	})
 }

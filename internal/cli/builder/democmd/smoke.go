@@ -24,6 +24,7 @@ import (
 type smokeOptions struct {
 	image  smoke.Image
 	jdk    string
+	env    []string
 	format cli.Format
 }
 
@@ -33,11 +34,12 @@ func NewSmoke(env *cmdutil.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "smoke ARTIFACT",
 		Short: "Start brokers from a bundle, a tarball, a Kafka home or an image, and test them",
-		Long: `Start three brokers from ARTIFACT on this machine, and check that the observer copies every record, that a
-promotion restores writes without a loss, and that each compression codec works. The brokers listen only on the
-loopback interface, and need 2 GB of memory.
+		Long: `Start three brokers from ARTIFACT on this machine, and check that the controller is patched, that the observer
+copies every record, that each compression codec works, and that a promotion restores writes without a loss. Jars
+that are patched for both KRaft and ZooKeeper are tested in both modes.
 
-An image runs with its own Java, in podman or Docker. A tarball or a Kafka home runs with its own scripts.
+An image, a tarball or a Kafka home runs with its own scripts and JVM options. An image needs podman or Docker, and
+its default command is tested too. A bundle needs 2 GB of memory.
 
 The command executes ARTIFACT, so do not run it where it can read a signing key.`,
 		Example: `  observer-patch smoke dist/4.1.0-kraft-minimal
@@ -55,6 +57,9 @@ The command executes ARTIFACT, so do not run it where it can read a signing key.
 	f := cmd.Flags()
 	f.StringVar(&o.image.Platform, "platform", "", "platform of an image, such as linux/arm64; default: this machine's")
 	f.StringVar(&o.image.Engine, "engine", "", "the container engine for an image: podman or docker")
+	f.BoolVar(&o.image.Registry.Insecure, "insecure", false, "connect to the image's registry by plain HTTP")
+	f.BoolVar(&o.image.SkipCommand, "skip-default-command", false, "do not test an image's default command")
+	f.StringArrayVar(&o.env, "env", nil, "set a variable for the artifact's scripts, as `NAME=VALUE`; can be repeated")
 	f.StringVar(&o.jdk, "jdk", "", "run a bundle with the JDK in this `directory`")
 	o.format.AddFlag(cmd)
 	return cmd
@@ -67,15 +72,21 @@ func (o *smokeOptions) run(ctx context.Context, env *cmdutil.Env, ref string) er
 	}
 
 	progress := textutil.Progress{Out: env.Err}
-	progress.Show("starting three brokers")
+	progress.Show("reading " + ref)
 	defer progress.Clear()
-	result, err := smoke.Run(ctx, artifact, func(r smoke.Result) {
+	printed := 0
+	result, err := smoke.Run(ctx, artifact, o.env, func(r smoke.Result) {
 		progress.Clear()
 		if o.format == "table" {
-			check := r.Passed[len(r.Passed)-1]
-			fmt.Fprintf(env.Out, "✓ %-10s %s\n", check, textutil.Sanitize(describeCheck(check, r)))
+			lines := describeResult(r)
+			for _, line := range lines[printed:] {
+				fmt.Fprintln(env.Out, textutil.Sanitize(line))
+			}
+			printed = len(lines)
 		}
+		progress.Show("testing")
 	})
+	progress.Clear()
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted; the cluster is stopped and deleted")
 	}
@@ -86,12 +97,44 @@ func (o *smokeOptions) run(ctx context.Context, env *cmdutil.Env, ref string) er
 	return err
 }
 
-func describeCheck(check smoke.Check, r smoke.Result) string {
+// describeResult returns the lines of the report. A result that has grown only adds lines at the end.
+func describeResult(r smoke.Result) []string {
+	lines := []string{fmt.Sprintf("Kafka %s, %s profile", r.Kafka, r.Profile)}
+	add := func(mark, name, text string) {
+		if text != "" {
+			lines = append(lines, fmt.Sprintf("%s %-10s  %s", mark, name, text))
+		}
+	}
+	add(" ", "index", r.IndexDigest)
+	add(" ", "digest", r.Digest)
+	add(" ", "image ID", r.ImageID)
+	add(" ", "--env", strings.Join(r.Variables, ", "))
+
+	if c := r.DefaultCommand; c != nil && c.NotTested != "" {
+		add("-", "command", "the default command was NOT tested, because "+c.NotTested)
+	} else if c != nil {
+		add("✓", "command", c.String()+" starts a patched broker")
+	}
+	for _, cluster := range r.Clusters {
+		lines = append(lines, cluster.Name()+" mode")
+		for _, check := range cluster.Passed {
+			add("✓", string(check), describeCheck(check, cluster))
+		}
+	}
+	return lines
+}
+
+func describeCheck(check smoke.Check, c smoke.Cluster) string {
+	architecture := c.Architecture
+	if c.Emulated {
+		architecture += " (emulated)"
+	}
 	return map[smoke.Check]string{
-		smoke.Starts:    fmt.Sprintf("%s profile, on %s with %s", r.Profile, r.Architecture, r.Java),
-		smoke.Observes:  "copies every record, and stays out of the ISR",
-		smoke.Codecs:    "gzip, snappy, lz4 and zstd work, with their native libraries",
-		smoke.Promotion: fmt.Sprintf("writes stop and resume; all %d acknowledged records are kept", r.Records),
+		smoke.Starts:     fmt.Sprintf("on %s, as user %d, with %s", architecture, c.User, c.Java),
+		smoke.Controller: "does not make the observer a leader",
+		smoke.Observes:   "copies every record, and stays out of the ISR",
+		smoke.Codecs:     "gzip, snappy, lz4 and zstd work, with their native libraries",
+		smoke.Promotion:  fmt.Sprintf("writes stop and resume; all %d acknowledged records are kept", c.Records),
 	}[check]
 }
 
@@ -114,8 +157,9 @@ func (o *smokeOptions) find(ctx context.Context, env *cmdutil.Env, ref string) (
 		artifact = smoke.Home(ref)
 	}
 
-	if !isImage && o.image.Platform+o.image.Engine != "" {
-		return nil, errkind.Invalid.Errorf("--platform and --engine apply only to an image, and %s is none", ref)
+	if !isImage && o.image != (smoke.Image{}) {
+		return nil, errkind.Invalid.Errorf("--platform, --engine, --insecure and --skip-default-command apply only to "+
+			"an image, and %s is none", ref)
 	}
 	if noBundle != nil && o.jdk != "" {
 		return nil, errkind.Invalid.Errorf("--jdk applies only to a bundle; a tarball or a Kafka home uses JAVA_HOME")
@@ -133,11 +177,13 @@ func (o *smokeOptions) openBundle(ctx context.Context, env *cmdutil.Env, dir str
 		return nil, err
 	}
 	built := b.Statement.Predicate.BuildDefinition.External
-	target, err := client.Matrix.Target(built.Release, versions.Variant{Mode: built.Mode, Scala: built.Scala})
+	target, err := client.Matrix.Target(built.Release,
+		versions.Variant{Mode: built.Mode, Scala: built.Scala, Profile: built.Profile})
 	if err != nil {
 		return nil, err
 	}
 
 	kafka, err := localkafka.BundleDistribution(ctx, client, target, dir, o.jdk)
-	return smoke.Bundle{Mode: target.Mode, Classpath: kafka.Patched, Java: kafka.JDK.Tool("java")}, err
+	sums := filepath.Join(dir, bundle.SumsFile)
+	return smoke.Bundle{Target: target, Sums: sums, Classpath: kafka.Patched, Java: kafka.JDK.Tool("java")}, err
 }

@@ -1,2 +1,0 @@
-#!/bin/bash
-exec "$(dirname "$0")/kafka-run-class.sh" kafka.admin.ConfigCommand "$@"
