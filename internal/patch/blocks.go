@@ -21,6 +21,8 @@ type editedFile struct {
 	// numbers[i] is the 1-based line number of lines[i] in the edited file.
 	numbers []int
 	blocks  []*block
+	// braced lists the ranges of lines around which braces were removed; see [editedFile.removeBraces].
+	braced []Lines
 }
 
 // block is one hunk in an edited file: a marker comment that begins with [anchor.Mark], and the code below it.
@@ -62,6 +64,9 @@ func (b *block) isAt(m *anchor.Match) bool {
 	if m == nil || m.Path != b.file.path || b.replaces != (m.Op == anchor.Replace) {
 		return false
 	}
+	if !b.replaces && m.Braces != b.file.isBraced(b.index) {
+		return false
+	}
 	if m.Op == anchor.After {
 		return b.at == m.End
 	}
@@ -88,6 +93,7 @@ func splitImports(path string, src, text []byte) *editedFile {
 		last = f.numbers[len(f.numbers)-1]
 	}
 	f.numbers = append(f.numbers, last+1) // for a line that is missing at the end
+	f.removeBraces()
 	return f
 }
 

@@ -92,7 +92,7 @@ func (f File) since(previous File) File {
 	earlier := previous.Edits
 	grown := 0 // the net lines that the change adds above the current edit
 	for _, edit := range f.Edits {
-		if len(earlier) > 0 && earlier[0].Pos == edit.Pos {
+		if len(earlier) > 0 && earlier[0].isVersionOf(edit) {
 			old := earlier[0].NewLines
 			if old.of(before) == edit.NewLines.of(after) {
 				earlier = earlier[1:]
@@ -111,6 +111,12 @@ func (f File) since(previous File) File {
 		change.Edits = append(change.Edits, edit)
 	}
 	return change
+}
+
+// isVersionOf reports whether both edits come from the same anchor, or replace the same line. The latter happens if a
+// later layer adds a hunk within the same braces.
+func (e Edit) isVersionOf(other Edit) bool {
+	return e.Pos == other.Pos || e.OldLines.Count > 0 && e.OldLines == other.OldLines
 }
 
 // of returns the text of the range, given all lines of the file.

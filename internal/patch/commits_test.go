@@ -33,9 +33,8 @@ func farmCommits(t *testing.T, version string, edits ...textEdit) ([]patch.Commi
 	return plan.Commits(farmSources.fs(), catalog)
 }
 
-func applyCommits(t *testing.T, commits []patch.Commit) texts {
+func applyCommits(t *testing.T, sources texts, commits []patch.Commit) texts {
 	t.Helper()
-	sources := farmSources
 	for _, commit := range commits {
 		diff, err := commit.Tree.Diff()
 		require.NoError(t, err)
@@ -61,7 +60,7 @@ func TestCommitsHaveTheirOwnLayerAndAddUp(t *testing.T) {
 			}
 
 			_, whole := planFarm(t, farmSources, farmData, version)
-			assert.Equal(t, whole, applyCommits(t, commits))
+			assert.Equal(t, whole, applyCommits(t, farmSources, commits))
 			assert.Equal(t, want, owners)
 		})
 	}

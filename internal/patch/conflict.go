@@ -1,6 +1,7 @@
 package patch
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -51,14 +52,19 @@ func (p *Plan) WithConflicts(fsys fs.FS, catalog *anchor.Catalog) (Tree, error) 
 
 func (p *Plan) markConflicts(f anchor.FileHooks, src []byte) (File, error) {
 	matches := slices.DeleteFunc(slices.Clone(p.Matches), func(m anchor.Match) bool { return m.Path != f.Path })
-	labels := map[string]string{}
+	// The hunks within a pair of braces are one edit, and their conflicts have one label, by line.
+	labels, bracedLabels := map[string]string{}, map[int]string{}
 	for _, hook := range f.Hooks {
 		i := slices.IndexFunc(p.Mismatches, func(m anchor.Mismatch) bool { return m.Pos == hook.Pos })
 		if i < 0 || hook.Place.Op == anchor.Import {
 			continue
 		}
-		matches = append(matches, p.likelyMatch(src, hook, p.Mismatches[i], matches))
+		match := p.likelyMatch(src, hook, p.Mismatches[i], matches)
+		matches = append(matches, match)
 		labels[hook.Pos] = fmt.Sprintf("hunk %s does not apply (%s)", hook.Hunk, hook.Pos)
+		if match.Braces {
+			bracedLabels[match.Line()] = strings.TrimPrefix(bracedLabels[match.Line()]+"; "+labels[hook.Pos], "; ")
+		}
 	}
 
 	after, edits, err := Apply(src, matches)
@@ -74,7 +80,11 @@ func (p *Plan) markConflicts(f anchor.FileHooks, src []byte) (File, error) {
 		out = append(out, applied[next:e.NewLines.start()]...)
 		next = e.NewLines.end()
 		lines := applied[e.NewLines.start():next]
-		if label, conflicts := labels[e.Pos]; conflicts {
+		label := labels[e.Pos]
+		if e.OldLines.Count > 0 {
+			label = cmp.Or(bracedLabels[e.OldLines.First], label)
+		}
+		if label != "" {
 			lines = slices.Concat([]string{conflictStart + "upstream"}, old[e.OldLines.start():e.OldLines.end()],
 				[]string{conflictMiddle}, lines, []string{conflictEnd + label})
 			for n, line := range lines {
@@ -90,12 +100,16 @@ func (p *Plan) markConflicts(f anchor.FileHooks, src []byte) (File, error) {
 	return File{Path: f.Path, Before: src, After: []byte(text), Edits: edits}, nil
 }
 
-// likelyMatch returns where to show the conflict of a hook. In order of preference, that is the location that
-// [anchor.Propose] suggests, the line reported in the mismatch, or the end of the file. The hunk stays on its side of
-// that line.
+// likelyMatch returns where to show the conflict of a hook. In order of preference, that is its anchor with added
+// braces, the location that [anchor.Propose] suggests, the line reported in the mismatch, or the end of the file. The
+// hunk stays on its side of that line.
 func (p *Plan) likelyMatch(src []byte, hook anchor.Hook, mismatch anchor.Mismatch, taken []anchor.Match) anchor.Match {
 	isReplaced := func(line int) bool {
 		return slices.ContainsFunc(taken, func(m anchor.Match) bool { return m.Op == anchor.Replace && m.Start == line })
+	}
+	hook.Place.Braces = true
+	if found, _ := anchor.Locate(mismatch.Path, src, []anchor.Hook{hook}, p.Target); len(found) == 1 {
+		return found[0]
 	}
 	proposal := anchor.Propose(mismatch.Path, src, hook, p.Target)
 	isUsable := proposal != nil && (proposal.Match.Op != anchor.Replace || !isReplaced(proposal.Line))
@@ -128,23 +142,8 @@ func (p *Plan) likelyMatch(src []byte, hook anchor.Hook, mismatch anchor.Mismatc
 	}
 
 	match.End = match.Start
-	line := lineAt(anchor.SplitLines(src), match.Start-1)
-	match.Indent = line[:len(line)-len(strings.TrimLeft(line, " \t"))]
-	if mismatch.Cause == anchor.NoBlock && place.Op != anchor.Replace && !isReplaced(match.Start) {
-		return withBraces(match, strings.TrimSpace(line))
-	}
+	match.Indent = indentOf(lineAt(anchor.SplitLines(src), match.Start-1))
 	return match
-}
-
-// withBraces turns an insertion into a replacement of the anchored statement by a block that has both.
-func withBraces(m anchor.Match, statement string) anchor.Match {
-	code := []string{statement, strings.TrimRight(m.Body, "\n")}
-	if m.Op == anchor.Before {
-		slices.Reverse(code)
-	}
-	m.Op, m.Fragment, m.Column = anchor.Replace, statement, len(m.Indent)
-	m.Body = "{\n  " + strings.ReplaceAll(strings.Join(code, "\n"), "\n", "\n  ") + "\n}"
-	return m
 }
 
 // requireResolved returns an error if a source file still contains a conflict marker.

@@ -30,12 +30,19 @@ func insertions(matches []anchor.Match) map[int][]anchor.Match {
 // if a match is out of range or two replacements share a line.
 func Apply(src []byte, matches []anchor.Match) ([]byte, []Edit, error) {
 	lines := anchor.SplitLines(src)
-	replaces := map[int]anchor.Match{}
 	for _, match := range matches {
 		if match.Start < 1 || match.End > len(lines) || match.Start > match.End {
 			return nil, nil, fmt.Errorf("hook %s: %s has %d lines, but the match is at lines %d to %d; it must be for this file",
 				match.Hook, match.Path, len(lines), match.Start, match.End)
 		}
+	}
+	matches, err := addBraces(lines, matches)
+	if err != nil {
+		return nil, nil, err
+	}
+
+	replaces := map[int]anchor.Match{}
+	for _, match := range matches {
 		switch match.Op {
 		case anchor.Before, anchor.After:
 		case anchor.Replace:

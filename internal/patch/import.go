@@ -400,6 +400,7 @@ func (im *importer) derivePlace(b *block, hook anchor.Hook, above, below []*bloc
 	var candidates []anchor.Place
 	derive := func(line int, op anchor.Op, fragments ...string) {
 		if place, ok := anchor.Derive(b.file.src, line, op); ok {
+			place.Braces = b.file.isBraced(b.index)
 			for _, place.Fragment = range fragments {
 				candidates = append(candidates, place)
 			}
@@ -504,6 +505,48 @@ func (im *importer) requireReproduced(changes Tree) error {
 			return err
 		}
 	}
+	return im.checkMinimal(catalog, plan.Tree)
+}
+
+// checkMinimal returns an error if the changed catalog, which yields the tree full, breaks the minimal profile. The
+// maintainer has edited only the full profile, in which one hunk can hide a mistake in another.
+func (im *importer) checkMinimal(catalog *anchor.Catalog, full Tree) error {
+	plan, err := NewPlan(im.upstream, catalog.Minimal(), im.plan.Target)
+	if err == nil {
+		err = plan.Err()
+	}
+	if err != nil {
+		return fmt.Errorf("in the minimal profile: %w", err)
+	}
+
+	kept := lo.CountValuesBy(plan.Matches, func(m anchor.Match) string { return m.Hook })
+	for _, f := range im.catalog.Minimal().For(im.plan.Target) {
+		for _, hook := range f.Hooks {
+			if kept[hook.ID]--; kept[hook.ID] < 0 && hook.Place.Op != anchor.Import {
+				return fmt.Errorf("the minimal profile would lose the stand-in of hook %s, at %s; import the hunk with its "+
+					"code unchanged, and then split both it and its stand-in by 'releases'", hook.ID, hook.HunkPos)
+			}
+		}
+	}
+
+	const advice = "each hunk must be complete without the hunks of later layers"
+	for _, minimal := range plan.Tree.Files {
+		i := slices.IndexFunc(full.Files, func(f File) bool { return f.Path == minimal.Path })
+		if minimal.Before == nil || i < 0 {
+			continue
+		}
+		f := full.Files[i]
+		if anchor.Depth(minimal.After) != anchor.Depth(f.After) {
+			return fmt.Errorf("%s: the brackets would not balance in the minimal profile; %s", f.Path, advice)
+		}
+		upstream := anchor.SplitLines(f.Before)
+		for _, e := range f.Edits {
+			line := bytes.TrimSpace([]byte(e.OldLines.of(upstream)))
+			if len(line) > 0 && bytes.Count(minimal.After, line) > max(bytes.Count(f.Before, line), bytes.Count(f.After, line)) {
+				return fmt.Errorf("%s: the minimal profile would run %q twice; %s", f.Path, anchor.Excerpt(string(line)), advice)
+			}
+		}
+	}
 	return nil
 }
 
@@ -524,6 +567,10 @@ func (f *editedFile) requireSame(applied *editedFile) error {
 			return fmt.Errorf("%s:%d: expected %q; a hunk must be indented at least as far as its comment, must be "+
 				"identical wherever it is used, and must not contain text that its 'older' rules replace",
 				f.path, f.numbers[i], anchor.Excerpt(want))
+		}
+		if f.isBraced(i) != applied.isBraced(i) {
+			return fmt.Errorf("%s:%d: the patch would not put the same lines in braces; put them around one statement and "+
+				"all of its hunks", f.path, f.numbers[i])
 		}
 	}
 	return nil

@@ -59,10 +59,10 @@ func TestSeriesGoesFromTheStandInsToTheFullProfile(t *testing.T) {
 
 	commits, err := farmCommits(t, "4.1.0", farmStandIns...)
 	require.NoError(t, err)
-	assert.Equal(t, farmSources.with(minimal.Tree), applyCommits(t, commits[:1]))
+	assert.Equal(t, farmSources.with(minimal.Tree), applyCommits(t, farmSources, commits[:1]))
 
 	_, full := planFarm(t, farmSources, farmData, "4.1.0")
-	assert.Equal(t, full, applyCommits(t, commits))
+	assert.Equal(t, full, applyCommits(t, farmSources, commits))
 }
 
 func TestMinimalProfileRefusesAnUnclearCatalog(t *testing.T) {

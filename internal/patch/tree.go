@@ -16,7 +16,7 @@ type Lines struct {
 }
 
 // Edit is one contiguous change. Owner identifies its origin, and is either the ID of a hook, or "NAME#N" for hunk N of
-// a user's diff.
+// a user's diff. The IDs of hooks that share a pair of braces are joined by "+".
 type Edit struct {
 	Owner    string
 	OldLines Lines

@@ -63,6 +63,8 @@ type Place struct {
 	Anchor Lines
 	// Fragment is the text that a replacement changes; empty for the other operations.
 	Fragment string
+	// Braces allows adding braces, if the anchored line is the body of a branch or a loop that has none.
+	Braces bool
 	// Body is the code of the hunk, without a trailing newline.
 	Body string
 }
@@ -184,7 +186,7 @@ type Catalog struct {
 // For returns the hooks of a target, sorted by path; the hooks of a file keep their order.
 func (c *Catalog) For(t versions.Target) []FileHooks {
 	if t.Profile == versions.Minimal {
-		c = c.Prefix(c.series.minimalLength())
+		c = c.Minimal()
 	}
 
 	var out []FileHooks

@@ -261,7 +261,7 @@ func (e *Editor) Files() (map[string][]byte, error) {
 
 // entryOf converts a hook to its YAML entry. It omits the modes and releases if they equal the defaults of doc.
 func entryOf(h Hook, doc document) anchorEntry {
-	entry := anchorEntry{Hunk: h.Hunk, Replace: h.Place.Fragment}
+	entry := anchorEntry{Hunk: h.Hunk, Replace: h.Place.Fragment, Braces: h.Place.Braces}
 	if h.Releases.text != doc.Releases {
 		entry.Releases = h.Releases.text
 	}
@@ -317,6 +317,7 @@ func (h *anchorEntry) render(indent string) string {
 	add(h.After != nil, "after", h.After.render())
 	add(h.At != nil, "at", h.At.render())
 	add(h.Replace != "", "replace", strconv.Quote(h.Replace))
+	add(h.Braces, "braces", "true")
 	if len(h.Older) > 0 {
 		text += indent + "  older:\n"
 	}

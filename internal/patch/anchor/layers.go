@@ -69,6 +69,9 @@ func (c *Catalog) Prefix(n int) *Catalog {
 	return &prefix
 }
 
+// Minimal returns a catalog with the layers of the minimal profile, and with the hooks that are in no layer yet.
+func (c *Catalog) Minimal() *Catalog { return c.Prefix(c.series.minimalLength()) }
+
 // ClassName returns the name of the class in a source file: "Partition" for "kafka/cluster/Partition.scala".
 func ClassName(file string) string { return strings.TrimSuffix(path.Base(file), path.Ext(file)) }
 

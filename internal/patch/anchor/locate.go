@@ -26,11 +26,21 @@ type Match struct {
 	// Column is the offset in bytes of Fragment in line Start; replacements only.
 	Column   int
 	Fragment string
+	// Braces is set if the anchored line and the hunk need braces around them; see [Place.Braces].
+	Braces bool
 	// Place describes the anchor for messages, and Pos is [Hook.Pos].
 	Place string
 	Pos   string
 	// Source is the catalog entry, before substitutions for older Kafka versions.
 	Source Hook
+}
+
+// Line returns the 1-based line that the hunk precedes, follows or changes.
+func (m Match) Line() int {
+	if m.Op == After {
+		return m.End
+	}
+	return m.Start
 }
 
 // Locate searches src for the anchors of hooks. Each hook yields one Match or one Mismatch, in order.
@@ -114,12 +124,16 @@ func (s search) locate() (Match, *Mismatch) {
 		match.Indent = s.indent(anchored.from)
 	}
 
-	if addsStatement(match) && !s.allowsStatement(match) {
-		mismatch := s.mismatch(NoBlock, s.place.Anchor.String(), match.Start-1)
-		mismatch.Count = 1
-		return Match{}, mismatch
+	if !addsStatement(match) || s.allowsStatement(match) {
+		return match, nil
 	}
-	return match, nil
+	if line := match.Line() - 1; s.place.Braces && s.isBodyWithoutBraces(line) {
+		match.Braces, match.Indent = true, s.indent(line)
+		return match, nil
+	}
+	mismatch := s.mismatch(NoBlock, s.place.Anchor.String(), match.Start-1)
+	mismatch.Count = 1
+	return Match{}, mismatch
 }
 
 var organizationPrefix = regexp.MustCompile(`^import \w+(\.\w+)?`)

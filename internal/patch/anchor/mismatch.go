@@ -93,8 +93,8 @@ func (m Mismatch) String() string {
 	}
 
 	if m.Cause == NoBlock {
-		b.WriteString(", but a statement cannot be added there; let the hunk replace that line with braces around both, " +
-			"as 'apply --partial' shows, or move it above any annotation")
+		b.WriteString(", but a statement cannot be added there; if the hunk belongs in a body without braces, " +
+			"add 'braces: true' to its anchor, and otherwise move it")
 	}
 
 	fmt.Fprintf(&b, " (%s)", m.Pos)

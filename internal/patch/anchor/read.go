@@ -40,6 +40,7 @@ type anchorEntry struct {
 	After    lineList     `yaml:"after"`
 	At       lineList     `yaml:"at"`
 	Replace  string       `yaml:"replace"`
+	Braces   bool         `yaml:"braces"`
 	Older    []olderEntry `yaml:"older"`
 
 	line int
@@ -297,6 +298,7 @@ func (r *reader) hook(h *Hook, entry anchorEntry, code hunk) {
 
 	r.operation(h, entry)
 	h.Place.Fragment = entry.Replace
+	h.Place.Braces = entry.Braces
 	h.Place.Body = code.body
 	hasFragment := strings.TrimSpace(entry.Replace) != ""
 	if hasFragment != (h.Place.Op == Replace) || strings.ContainsAny(entry.Replace, "\r\n") {

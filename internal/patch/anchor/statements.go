@@ -89,10 +89,14 @@ func (c codeLines) isUnfinished() bool {
 	if open := unclosedBracket(text); open >= 0 && text[open] == '(' {
 		return true
 	}
+	return c.endsWithCondition()
+}
 
+// endsWithCondition reports whether the code ends with the condition of a branch or a loop.
+func (c codeLines) endsWithCondition() bool {
 	// The condition of a do-while loop ends its statement.
-	inside, endsWithParenthesis := strings.CutSuffix(text, ")")
-	if !endsWithParenthesis || strings.HasPrefix(last, "} while") {
+	inside, endsWithParenthesis := strings.CutSuffix(strings.Join(c, "\n"), ")")
+	if !endsWithParenthesis || strings.HasPrefix(c[len(c)-1], "} while") {
 		return false
 	}
 	open := unclosedBracket(inside)
@@ -156,6 +160,36 @@ func (f sourceFile) allowsStatement(match Match) bool {
 	isOneLineBody := len(line) == 1 && bodyHeader.MatchString(line[0]) && !line.opensBlock()
 	above := f.codeAbove(f.startOfStatement(last))
 	return !isOneLineBody && (above.endsWithAnnotation() || !above.isUnfinished())
+}
+
+// IsBodyWithoutBraces reports whether a 1-based line of src is the whole body of a branch, a loop or a Scala method,
+// and has no braces around it.
+func IsBodyWithoutBraces(src []byte, line int) bool {
+	return newSourceFile("", src).isBodyWithoutBraces(line - 1)
+}
+
+var (
+	bodyKeyword = regexp.MustCompile(`(?:\belse|\bdef\s.*=)$`)
+	elseKeyword = regexp.MustCompile(`^else\b`)
+)
+
+func (f sourceFile) isBodyWithoutBraces(at int) bool {
+	above, line, below := f.codeAbove(at), f.code(span{from: at, to: at + 1}), f.codeFrom(at+1)
+	if len(above) == 0 || len(line) == 0 {
+		return false
+	}
+	followsHeader := above.endsWithCondition() || bodyKeyword.MatchString(above[len(above)-1])
+	isContinued := line.opensBlock() || line.isUnfinished() || below.isDependent() && !elseKeyword.MatchString(below[0])
+	return followsHeader && !line.isDependent() && !isContinued
+}
+
+// Depth returns by how many the opening brackets in the code of src outnumber the closing ones.
+func Depth(src []byte) (depth int) {
+	f := newSourceFile("", src)
+	for _, line := range f.code(f.whole()) {
+		depth += strings.Count(line, "(") + strings.Count(line, "{") - strings.Count(line, ")") - strings.Count(line, "}")
+	}
+	return depth
 }
 
 // isBetweenStatements reports whether a statement can be inserted in front of the line with the given index.

@@ -1,0 +1,145 @@
+package patch_test
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/Masterminds/semver/v3"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"observer-patch/internal/patch"
+	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/upstream/versions"
+)
+
+// twoLayers returns a patch with two hooks at the line feed(hens). The minimal profile has only the hook "small".
+func twoLayers(small, large string) texts {
+	place := strings.NewReplacer("after", `after: "feed("`, "before", `before: "feed("`,
+		"replace", "at: \"feed(\"\n  replace: hens")
+	return texts{
+		// The hook of the later layer comes first, so that the first hunk differs between the profiles.
+		barnAnchors: "file: " + barnFile + "\nanchors:\n- hunk: large\n  " + place.Replace(large) +
+			"\n- hunk: small\n  " + place.Replace(small) + "\n",
+		barnHunks: "// region small: in both profiles\nsmall()\n// endregion\n" +
+			"// region large: in the full profile\nlarge()\n// endregion\n",
+		anchor.SeriesFile: "minimal: one\nlayers:\n- {name: one, subject: s, message: m, hooks: [small]}\n" +
+			"- {name: two, subject: s, message: m, hooks: [large]}\n",
+	}
+}
+
+func barnWith(body string) texts {
+	return texts{barnFile: "class Barn {\n  def wake(): Unit = {\n" + body + "    open()\n  }\n}\n"}
+}
+
+var (
+	conflictPattern = regexp.MustCompile(`(?s)<<<<<<< .*?=======\n(.*?)>>>>>>> [^\n]*\n`)
+	commentOrSpace  = regexp.MustCompile(`(//.*|\s)+`)
+)
+
+// codeOf returns the patched file of a profile on one line, without comments.
+func codeOf(t *testing.T, sources, data texts, profile versions.Profile) string {
+	catalog, err := anchor.ReadCatalog(data.fs())
+	require.NoError(t, err)
+	release := versions.Release{Version: semver.MustParse("4.4.0")}
+	plan, err := patch.NewPlan(sources.fs(), catalog, versions.Target{Release: release, Mode: versions.KRaft, Profile: profile})
+	require.NoError(t, err)
+	require.NoError(t, plan.Err())
+	return commentOrSpace.ReplaceAllString(string(plan.Tree.Files[0].After), " ")
+}
+
+// Upstream has made the anchored statement the body of a branch without braces. The maintainer accepts the proposed
+// side of the conflict, or writes a resolution of their own.
+func TestHunksAtOneLineShareTheirBraces(t *testing.T) {
+	const branch = "    if (early)\n      feed(hens)\n"
+	const small, large = "// OBSERVER PATCH: in both profiles\n", "// OBSERVER PATCH: in the full profile\n"
+	for name, test := range map[string]struct {
+		small, large, upstream string
+		// resolution replaces the conflict. Its lines are indented by the test.
+		resolution                     string
+		wantMinimal, wantFull, wantErr string
+	}{
+		"both after": {
+			small: "after", large: "after", upstream: branch,
+			wantMinimal: "{ feed(hens) small() } open()", wantFull: "{ feed(hens) large() small() } open()",
+		},
+		"both before": {
+			small: "before", large: "before", upstream: branch,
+			wantMinimal: "{ small() feed(hens) } open()", wantFull: "{ large() small() feed(hens) } open()",
+		},
+		"on both sides, with an else": {
+			small: "after", large: "before", upstream: branch + "    else\n      rest()\n",
+			wantMinimal: "{ feed(hens) small() } else", wantFull: "{ large() feed(hens) small() } else",
+		},
+		"with a replacement in the full profile": {
+			small: "after", large: "replace", upstream: branch,
+			wantMinimal: "{ feed(hens) small() } open()", wantFull: "{ feed(large()) small() } open()",
+		},
+		"with a replacement in the minimal profile": {
+			small: "replace", large: "after", upstream: branch,
+			wantMinimal: "if (early) feed(small()) open()", wantFull: "{ feed(small()) large() } open()",
+		},
+		"a comment of its own for the braces": {
+			small: "after", large: "after", upstream: branch,
+			resolution: "// OBSERVER PATCH: braces\n{\n    feed(hens)\n    " + large + "    large()\n    " + small +
+				"    small()\n}\n",
+			wantMinimal: "{ feed(hens) small() } open()", wantFull: "{ feed(hens) large() small() } open()",
+		},
+		"one hunk repeats the statement that the other replaces": {
+			small: "after", large: "after", upstream: branch,
+			resolution: small + "try { feed(hens) } finally small() +\n" + large + "large()\n",
+			wantErr:    "twice",
+		},
+		"one hunk closes the bracket of the other": {
+			small: "after", large: "after", upstream: branch,
+			resolution: small + "small(feed(hens) +\n" + large + "large())\n",
+			wantErr:    "minimal profile",
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			sources, data := barnWith(test.upstream), twoLayers(test.small, test.large)
+			plan, tree := planFarm(t, sources, data, "4.4.0")
+			require.Len(t, conflictPattern.FindAllString(tree[barnFile], -1), 1)
+			resolution := "$1"
+			if test.resolution != "" {
+				resolution = strings.TrimRight(strings.ReplaceAll("\n"+test.resolution, "\n", "\n      "), " ")[1:]
+			}
+			tree[barnFile] = conflictPattern.ReplaceAllString(tree[barnFile], resolution)
+
+			changes, err := plan.Import(sources.fs(), tree.fs(), data.fs(), nil)
+
+			if test.wantErr != "" {
+				require.ErrorContains(t, err, test.wantErr)
+				return
+			}
+			require.NoError(t, err)
+			repaired := data.with(changes)
+			assert.Contains(t, codeOf(t, sources, repaired, versions.Minimal), test.wantMinimal)
+			assert.Contains(t, codeOf(t, sources, repaired, versions.Full), test.wantFull)
+
+			plan, tree = planFarm(t, sources, repaired, "4.4.0")
+			again, err := plan.Import(sources.fs(), tree.fs(), repaired.fs(), nil)
+			require.NoError(t, err)
+			assert.Empty(t, again.Files)
+
+			catalog, err := anchor.ReadCatalog(repaired.fs())
+			require.NoError(t, err)
+			commits, err := plan.Commits(sources.fs(), catalog)
+			require.NoError(t, err)
+			assert.Equal(t, tree, applyCommits(t, sources, commits))
+		})
+	}
+}
+
+func TestImportKeepsStandIns(t *testing.T) {
+	data := twoLayers("after", "after")
+	data["patches/stand-ins/core/Barn.scala"] = "// region large: a simpler version\nmedium()\n// endregion\n"
+	sources := barnWith("    if (early)\n      feed(hens)\n")
+	plan, tree := planFarm(t, sources, data, "4.4.0")
+	tree[barnFile] = strings.Replace(conflictPattern.ReplaceAllString(tree[barnFile], "$1"), "large()", "larger()", 1)
+
+	_, err := plan.Import(sources.fs(), tree.fs(), data.fs(), nil)
+
+	assert.ErrorContains(t, err, "stand-in of hook large")
+}
