@@ -51,7 +51,8 @@ func (r Replacement) newName() string { return path.Base(r.New.Name) }
 
 // UpdateLicense returns the top-level LICENSE of a Kafka installation after a change of its libraries. Upstream lists
 // each jar under its license; see [MetadataHints.AddLicenseFile]. The lines of the replaced jars are removed, and each
-// new jar gets a section of its own.
+// new jar gets a section of its own. It keeps the old jar's pointer to the license's text, because many jars, such as
+// zstd-jni, do not contain that text.
 func UpdateLicense(base []byte, replacements []Replacement) []byte {
 	stem := func(name string) string { return strings.TrimSuffix(path.Base(name), ".jar") }
 	hints := NewMetadataHints()
@@ -67,7 +68,11 @@ func UpdateLicense(base []byte, replacements []Replacement) []byte {
 	text := []byte(strings.Join(lines, ""))
 	for _, r := range lo.UniqBy(replacements, Replacement.newName) {
 		license := cmp.Or(r.Legal.Name, hints.licenses[stem(r.Old.Name)], "Unknown license")
-		text = fmt.Appendf(text, "\n%s\n%s\n\n- %s\n", strings.Repeat("-", 39), license, stem(r.New.Name))
+		entry := stem(r.New.Name)
+		if pointer := hints.licenseTexts[stem(r.Old.Name)]; pointer != "" {
+			entry += ", see: " + pointer
+		}
+		text = fmt.Appendf(text, "\n%s\n%s\n\n- %s\n", strings.Repeat("-", 39), license, entry)
 		// The file begins with the Apache License, so that need not be repeated.
 		if r.Legal.Text != "" && !strings.HasPrefix(r.Legal.Text, "Apache License") {
 			text = fmt.Appendf(text, "\n    %s\n", strings.ReplaceAll(r.Legal.Text, "\n", "\n    "))

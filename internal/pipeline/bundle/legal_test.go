@@ -25,3 +25,19 @@ func TestLicenseAndNoticeCoverTheShippedLibraries(t *testing.T) {
 	}
 	assert.Contains(t, string(replacementNotice(changes)), "Copyright Example")
 }
+
+func TestAReplacedLibraryKeepsThePointerToItsLicense(t *testing.T) {
+	const rule = "Apache License 2.0\n---------------\n"
+	for name, base := range map[string]string{
+		"on the jar's line":            "BSD\n\n- other-2, see: licenses/other\n- codec-1.5-1, see: licenses/text\n",
+		"without a dash and a comma":   "BSD\n\ncodec-1.5-1 see: licenses/text\n",
+		"at the top of the section":    "EPL\nsee: licenses/text\n\n- other-2\n- codec-1.5-1\n",
+		"on the line, and in the head": "EPL\nsee: licenses/other\n\n- codec-1.5-1, see: licenses/text\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			change := Replacement{Old: Resource{Name: "libs/codec-1.5-1.jar"}, New: Resource{Name: "libs/codec-1.6.jar"}}
+			license := UpdateLicense([]byte(rule+base), []Replacement{change})
+			assert.Contains(t, string(license), "- codec-1.6, see: licenses/text\n")
+		})
+	}
+}

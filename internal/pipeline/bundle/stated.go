@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"path"
 	"regexp"
 	"strings"
@@ -15,22 +16,26 @@ import (
 type MetadataHints struct {
 	// licenses maps the name of a jar, without the extension, to the name of its license.
 	licenses map[string]string
+	// licenseTexts maps such a name to the path of the license's text in the distribution, if LICENSE gives one.
+	licenseTexts map[string]string
 	// groups maps an artifact ID to the Maven groups under which other jars' POMs depend on it.
 	groups map[string][]string
 }
 
 // NewMetadataHints returns an empty [MetadataHints].
 func NewMetadataHints() MetadataHints {
-	return MetadataHints{licenses: map[string]string{}, groups: map[string][]string{}}
+	return MetadataHints{licenses: map[string]string{}, licenseTexts: map[string]string{}, groups: map[string][]string{}}
 }
 
 var (
 	licenseSection = regexp.MustCompile(`(?m)^-{10,}\s*$`)
-	licensedJar    = regexp.MustCompile(`(?m)^(?:- )?([\w.-]+-\d[\w.-]*)`)
+	licensedJar    = regexp.MustCompile(`(?m)^(?:- )?([\w.-]+-\d[\w.-]*)(?:.*\bsee:? +(\S+))?`)
+	sectionText    = regexp.MustCompile(`(?m)^see:? +(\S+)`)
 )
 
 // AddLicenseFile parses the LICENSE file of upstream's distribution. Each section consists of a line of dashes, the
-// name of a license, and one line for each jar under that license.
+// name of a license, and one line for each jar under that license. The section or a jar's line may point to the
+// license's text.
 func (s MetadataHints) AddLicenseFile(text string) {
 	for _, section := range licenseSection.Split(text, -1)[1:] {
 		license, jars, _ := strings.Cut(strings.TrimSpace(section), "\n")
@@ -38,8 +43,13 @@ func (s MetadataHints) AddLicenseFile(text string) {
 			license = "Apache License Version 2.0"
 		}
 
+		shared := ""
+		if match := sectionText.FindStringSubmatch(jars); match != nil {
+			shared = match[1]
+		}
 		for _, match := range licensedJar.FindAllStringSubmatch(jars, -1) {
-			s.licenses[strings.TrimSuffix(match[1], ".jar")] = license
+			name := strings.TrimSuffix(match[1], ".jar")
+			s.licenses[name], s.licenseTexts[name] = license, cmp.Or(match[2], shared)
 		}
 	}
 }
