@@ -59,6 +59,8 @@ type example struct {
 	tool string
 	// inOSV is the ID of the one CVE that OSV knows.
 	inOSV atomic.Value
+	// runsSmoke is set if the workflow's smoke test is run. It always fails, because the base has no Java.
+	runsSmoke bool
 }
 
 func newExample(t *testing.T) *example {

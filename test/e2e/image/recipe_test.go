@@ -37,6 +37,7 @@ func TestGravitonExample(t *testing.T) {
 		{name: "a new CVE fails the workflow", run: e.newCVE},
 		{name: "an expired CVE acceptance fails the workflow", run: e.expiredAcceptance},
 		{name: "a modified Kafka tarball is not published", run: e.changedTarball},
+		{name: "a failed smoke test keeps its output and the report of CVEs", run: e.failedSmokeTest},
 		{name: "a build with an empty cache reproduces the image", run: e.reproduces},
 		{name: "a new base image causes a rebuild", run: e.newBase},
 		{name: "backports and libraries that an upgrade makes obsolete are reported", run: e.obsoleteAfterUpgrade},
@@ -126,10 +127,25 @@ func (e *example) changedTarball(t *testing.T) {
 	e.packKafka(t)
 
 	week := e.runWorkflow(t)
-	require.Equal(t, exit.Integrity, week.steps["build"].Code, week.steps["build"].Stderr)
+	require.Equal(t, exit.Integrity, week.steps["lock"].Code, week.steps["lock"].Stderr)
+	require.Contains(t, week.steps, "sentinel")
 	require.NotContains(t, week.steps, "publish")
 	require.Equal(t, published, digestOf(t, e.image))
 	require.Equal(t, lock, clitest.ReadFile(t, "observer-patch.lock"))
+}
+
+// failedSmokeTest runs the step with the smoke test, which fails because the base has no Java.
+func (e *example) failedSmokeTest(t *testing.T) {
+	requireContainers(t)
+	e.runsSmoke = true
+	defer func() { e.runsSmoke = false }()
+
+	week := e.runWorkflow(t)
+
+	require.Equal(t, "smoke", week.failed)
+	require.NotEmpty(t, week.uploaded["output.txt"])
+	require.NotEmpty(t, outputOf[[]recipe.Finding](t, week.steps["sentinel"]))
+	require.NotContains(t, week.steps, "publish")
 }
 
 // reproduces runs the workflow with unchanged inputs and an empty cache.

@@ -26,6 +26,8 @@ type week struct {
 	steps map[string]clitest.Result
 	// failed is the ID of the first step that failed. It is empty if the job succeeded.
 	failed string
+	// uploaded maps the names of the uploaded files to their contents.
+	uploaded map[string]string
 }
 
 // runWorkflow runs the workflow's steps that have an ID. As on GitHub, only the tool's cache is kept between runs.
@@ -36,6 +38,7 @@ func (e *example) runWorkflow(t *testing.T) week {
 			Steps []struct {
 				ID, If, Run string
 				Env         map[string]string
+				With        struct{ Path string }
 			}
 		}
 	}
@@ -45,11 +48,19 @@ func (e *example) runWorkflow(t *testing.T) week {
 	addedPath, outputs := clitest.TempFile(t, "path", ""), clitest.TempFile(t, "outputs", "")
 	framework.Exec(t, "git", "clean", "-fdX")
 
-	// Both jobs share one directory here. The base has no Java, so the step with the smoke test is left out.
+	// Both jobs share one directory here.
 	w := week{steps: map[string]clitest.Result{}}
-	for _, step := range append(workflow.Jobs["test"].Steps, workflow.Jobs["release"].Steps...) {
-		isSkipped := w.failed != "" && step.If != "${{ !cancelled() }}"
-		if _, hasRun := w.steps[step.ID]; step.ID == "" || step.ID == "smoke" || isSkipped || hasRun {
+	first := workflow.Jobs["test"].Steps
+	for i, step := range append(first, workflow.Jobs["release"].Steps...) {
+		if i == len(first) && w.failed != "" {
+			break // the second job needs the first
+		}
+		runs := map[string]bool{"": w.failed == "", "${{ failure() }}": w.failed != "", "${{ !cancelled() }}": true}[step.If]
+		if runs && step.With.Path != "" && w.failed == "smoke" {
+			w.uploaded = clitest.Contents(t, strings.ReplaceAll(step.With.Path, "${{ runner.temp }}", temp))
+		}
+		_, hasRun := w.steps[step.ID]
+		if step.ID == "" || step.ID == "smoke" && !e.runsSmoke || !runs || hasRun {
 			continue
 		}
 

@@ -54,7 +54,23 @@ jobs:
           echo "lock=$(gzip < observer-patch.lock | base64 --wrap=0)" >> "$GITHUB_OUTPUT"
       - name: Smoke test
         id: smoke
-        run: observer-patch smoke dist/image.tar
+        run: |
+          mkdir "$RUNNER_TEMP/smoke"
+          TMPDIR=$RUNNER_TEMP/smoke observer-patch smoke dist/image.tar 2>&1 | tee "$RUNNER_TEMP/smoke/output.txt"
+      - name: Keep the logs of a failed smoke test
+        if: ${{ failure() }}
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: smoke-test
+          path: ${{ runner.temp }}/smoke
+          if-no-files-found: ignore
+      # After a failure, the second job does not run, but the image that was published earlier still needs its report.
+      - name: Report new versions and CVEs
+        id: sentinel
+        if: ${{ failure() }}
+        run: |
+          git restore observer-patch.lock || rm -f observer-patch.lock
+          observer-patch sentinel recipe --osv-url "$OSV_URL" | tee -a "$GITHUB_STEP_SUMMARY"
 
   release:
     needs: test
