@@ -337,14 +337,14 @@ public class ZooKeeperTest {
         Properties stored = new Properties();
         stored.put("observer.broker.ids", "4;5");
         doReturn(stored).when(zk).getEntityConfigs(any(), any());
-        Exit.Procedure halt = mock();
-        Exit.setHaltProcedure(halt);
+        var exitCodes = new ArrayList<Integer>();
+        Exit.setHaltProcedure((code, message) -> exitCodes.add(code));
         try {
             config.dynamicConfig().initialize(Option.apply(zk), Option.empty());
         } finally {
             Exit.resetHaltProcedure();
         }
-        verify(halt).execute(1, null);
+        assertEquals(List.of(1), exitCodes);
     }
 
     private boolean accepts(String broker, String key, String value) {
