@@ -84,7 +84,9 @@ func (o *smokeOptions) run(ctx context.Context, env *cmdutil.Env, ref string) er
 			}
 			printed = len(lines)
 		}
-		progress.Show("testing")
+		if r.DefaultCommand == nil && len(r.Clusters) == 0 {
+			progress.Show("starting brokers")
+		}
 	})
 	progress.Clear()
 	if errors.Is(err, context.Canceled) {
