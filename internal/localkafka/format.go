@@ -72,13 +72,14 @@ func (c *Cluster) Format(ctx context.Context, id int32, args ...string) error {
 	n := c.byID[id]
 	format := []string{"format", "--cluster-id=" + c.ID, "--config", n.ConfigPath()}
 	out, err := n.RunTool(ctx, StorageClass, slices.Concat(format, c.Spec.FormatArgs, args)...)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		err = fmt.Errorf("waiting %v until node %d is formatted: %w\n%s", c.Patience(), id, ErrTimeout, out)
+	if err == nil {
+		return nil
 	}
-	if err != nil {
-		err = errors.Join(err, os.WriteFile(n.LogPath(), []byte(out), 0o644))
+	if err = errors.Unwrap(err); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		err = fmt.Errorf("%w after %v", ErrTimeout, c.Patience())
 	}
-	return err
+	err = fmt.Errorf("format the storage of node %d: %w\n%s", id, err, out)
+	return errors.Join(err, os.WriteFile(n.LogPath(), []byte(out), 0o644))
 }
 
 // RunTool runs the main class behind one of Kafka's scripts on the node's class path, and returns its combined

@@ -109,7 +109,8 @@ func (b Bundle) open(_ context.Context, w workspace) (*runtime, error) {
 	if err := errors.Join(err, checkExecutable(w.dir)); err != nil {
 		return nil, err
 	}
-	subject := Subject{Kafka: b.Target.Release.String(), Profile: b.Target.Profile, Digest: digest, mode: b.Target.Mode}
+	subject := Subject{Kafka: b.Target.Release.String(), Profile: b.Target.Profile, mode: b.Target.Mode}
+	subject.Digest = digest
 	return onHost(w, subject, func(n *localkafka.Node, class string) []string {
 		// A bundle has no scripts. This is the heap that kafka-run-class.sh gives a class by default.
 		return slices.Concat([]string{b.Java, "-Xmx256M"}, n.RuntimeFlags(b.Classpath), []string{class})

@@ -22,7 +22,8 @@ var (
 	// errorLine matches the ways in which Kafka and the JVM report an error.
 	errorLine = regexp.MustCompile(`\b(ERROR|FATAL)\b|\b[a-z]+\.\w*Error\b|^Error|BindException`)
 	// routineLine matches the lines that rarely explain a failure, including stack frames and the dump of the settings.
-	routineLine = regexp.MustCompile(`^\s|\b(TRACE|DEBUG|INFO|WARN)\b|^Picked up JAVA_TOOL_OPTIONS: -Djava.io.tmpdir=\S+$`)
+	routineLine = regexp.MustCompile(`\b(TRACE|DEBUG|INFO|WARN)\b|^\s+(at |\.\.\. |\S+ = |\(\S+\)$)|` +
+		`^Picked up JAVA_TOOL_OPTIONS: -Djava.io.tmpdir=\S+$`)
 )
 
 const (

@@ -80,16 +80,23 @@ func (i Image) open(ctx context.Context, w workspace) (*runtime, error) {
 	if err := l.findEngine(ctx); err != nil {
 		return nil, err
 	}
+	img, digests, err := l.resolve(ctx)
+	if err != nil {
+		return nil, err
+	}
+	subject, home, err := checkImageJars(ctx, img, filepath.Join(w.artifactDir(), "jars"))
+	if err != nil {
+		return nil, err
+	}
+	subject.Digests = digests
+
 	archive := filepath.Join(w.artifactDir(), "image.tar")
-	identity, err := l.save(ctx, archive)
-	if err != nil {
+	if err := tarball.WriteToFile(archive, name.MustParseReference(repository).Context().Tag(l.id), img); err != nil {
 		return nil, err
 	}
-	subject, home, err := checkImageJars(ctx, archive, filepath.Join(w.artifactDir(), "jars"))
-	if err != nil {
+	if l.config, err = img.ConfigFile(); err != nil {
 		return nil, err
 	}
-	subject.Digest, subject.IndexDigest, subject.ImageID = identity.Digest, identity.IndexDigest, identity.ImageID
 
 	r := &runtime{
 		subject:    subject,
@@ -148,56 +155,51 @@ func isInEngine(ref string) bool {
 	return err != nil && (!strings.Contains(ref, "/") || strings.HasPrefix(ref, "localhost/"))
 }
 
-// save resolves the reference, and writes the image to an archive under the name [loadedImage.tag]. It sets the
-// image's configuration, and returns its digests.
-func (l *loadedImage) save(ctx context.Context, archive string) (Subject, error) {
-	source, temp := l.Reference, filepath.Dir(archive)
+// resolve returns the image that the reference and the platform select.
+func (l *loadedImage) resolve(ctx context.Context) (img v1.Image, d Digests, err error) {
+	source, temp := l.Reference, l.workspace.artifactDir()
 	if isInEngine(source) {
 		source = filepath.Join(temp, "saved.tar")
 		if err := l.run(ctx, "save", "--output", source, "--", l.Reference); err != nil {
-			return Subject{}, errkind.Invalid.Errorf("%w; the name of an image in a registry must include the registry", err)
+			return nil, d, errkind.Invalid.Errorf("%w; the name of an image in a registry must include the registry", err)
 		}
 	}
 	opened, err := image.Open(ctx, source, l.Registry, temp)
 	if err != nil {
-		return Subject{}, err
+		return nil, d, err
 	}
+
 	var platforms []string
 	if l.Platform != "" || len(opened.Images) > 1 {
 		platforms = []string{cmp.Or(l.Platform, "local")}
 	}
 	selected, err := opened.SelectPlatforms(platforms)
 	if err != nil {
-		return Subject{}, err
+		return nil, d, err
 	}
 	if len(selected) != 1 {
-		return Subject{}, errkind.Invalid.Errorf("--platform %s selects %d images; test one at a time",
-			l.Platform, len(selected))
+		return nil, d, errkind.Invalid.Errorf("--platform %s selects %d images; test one at a time", l.Platform, len(selected))
+	}
+	if img = selected[0]; opened.Name != "" {
+		if img, err = image.Download(img, filepath.Join(temp, "download")); err != nil {
+			return nil, d, err
+		}
 	}
 
-	img := selected[0]
-	if l.config, err = img.ConfigFile(); err != nil {
-		return Subject{}, err
-	}
 	digest, digestErr := img.Digest()
 	id, idErr := img.ConfigName()
-	s := Subject{ImageID: id.String()}
+	d.ImageID = id.String()
 	if source == l.Reference { // an engine exports a new manifest, whose digest identifies nothing
-		s.Digest = digest.String()
+		d.Digest = digest.String()
 	}
-	if opened.Digest != s.Digest {
-		s.IndexDigest = opened.Digest
+	if opened.Digest != d.Digest {
+		d.IndexDigest = opened.Digest
 	}
-	tag := name.MustParseReference(repository).Context().Tag(l.id)
-	return s, errors.Join(digestErr, idErr, tarball.WriteToFile(archive, tag, img))
+	return img, d, errors.Join(digestErr, idErr)
 }
 
-// checkImageJars checks the jars of every Kafka home in an image archive. It returns the path of the first home.
-func checkImageJars(ctx context.Context, archive, temp string) (_ Subject, home string, _ error) {
-	img, err := tarball.ImageFromPath(archive, nil)
-	if err != nil {
-		return Subject{}, "", err
-	}
+// checkImageJars checks the jars of every Kafka home in an image. It returns the path of the first home.
+func checkImageJars(ctx context.Context, img v1.Image, temp string) (_ Subject, home string, _ error) {
 	files, err := image.Extract(ctx, img, temp)
 	if err != nil {
 		return Subject{}, "", err

@@ -28,11 +28,18 @@ type Result struct {
 	Clusters []Cluster `json:"clusters"`
 }
 
-// Subject identifies an artifact. All digests have the form sha256:HEX.
+// Subject describes an artifact.
 type Subject struct {
 	// Kafka is the Kafka version that the jars were patched for.
 	Kafka   string           `json:"kafka"`
 	Profile versions.Profile `json:"profile"`
+	Digests
+
+	mode versions.Mode
+}
+
+// Digests identify an artifact. Each has the form sha256:HEX.
+type Digests struct {
 	// Digest is that of an image's manifest, of a tarball, or of a bundle's checksum file. A Kafka home and an image in
 	// the engine's storage have none.
 	Digest string `json:"digest,omitempty"`
@@ -40,8 +47,6 @@ type Subject struct {
 	IndexDigest string `json:"indexDigest,omitempty"`
 	// ImageID is the digest of an image's configuration, by which container engines list it.
 	ImageID string `json:"imageId,omitempty"`
-
-	mode versions.Mode
 }
 
 // modes returns the modes that the jars are patched for.

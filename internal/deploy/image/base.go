@@ -268,8 +268,8 @@ func checkUnambiguous(manifest remote.Taggable) error {
 	return nil
 }
 
-// download caches a remote image in dir, because each layer is read several times.
-func download(img v1.Image, dir string) (v1.Image, error) {
+// Download caches a remote image in dir, because each layer is read several times.
+func Download(img v1.Image, dir string) (v1.Image, error) {
 	digest, err := img.Digest()
 	if err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ func patchedImage(t *testing.T, version string) string {
 // derived returns an image with further lines of a Containerfile.
 func derived(image, lines string, flags ...string) artifact {
 	return func(t *testing.T) []string {
-		return append([]string{derive(t, image, "localhost/observer-patch-test/derived", lines+"\n")}, flags...)
+		return append([]string{derive(t, image, "localhost/observer-patch-test/derived:1", lines+"\n")}, flags...)
 	}
 }
 

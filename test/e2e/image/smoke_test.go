@@ -264,7 +264,9 @@ func requireSmoke(t *testing.T, args ...string) (result smoke.Result) {
 // home. It returns the files that remain.
 func runSmoke(t *testing.T, args ...string) (result clitest.Result, files []string) {
 	t.Helper()
-	temp := t.TempDir()
+	temp, err := os.MkdirTemp("", "smoke") // the names of some tests have commas
+	require.NoError(t, err)
+	t.Cleanup(func() { assert.NoError(t, os.RemoveAll(temp)) })
 	t.Setenv("TMPDIR", temp)
 	result = clitest.Run(t, append([]string{"smoke"}, args...)...)
 	t.Log(result.Output())
