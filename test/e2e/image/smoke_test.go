@@ -196,7 +196,7 @@ func TestSmokeRefusesATemporaryDirectoryWithNoexec(t *testing.T) {
 	tier.Shard(t, "smoke")
 	dir := t.TempDir()
 	tier.Requires(t, exec.Command("mount", "-t", "tmpfs", "-o", "noexec", "tmpfs", dir).Run())
-	t.Cleanup(func() { framework.Exec(t, "umount", dir) })
+	t.Cleanup(func() { assert.NoError(t, exec.Command("umount", dir).Run()) })
 	home := patchedHome(t, framework.Version)
 	t.Setenv("TMPDIR", dir)
 
