@@ -54,23 +54,27 @@ func (r *runtime) checkCommand(ctx context.Context) (*DefaultCommand, error) {
 	}
 
 	log := filepath.Join(l.workspace.dir, "default-command.log")
-	if err := r.runCommand(ctx, log); err != nil {
-		return nil, failure{
-			err: fmt.Errorf("the image's default command, %s, has failed: %w", c, err), logs: []string{log}, atStart: true,
-			advice: "The command ran without a network or mounts. If it needs variables, set them with --env. " +
-				"If it cannot run alone, use --skip-default-command.",
-		}.explain()
+	started, err := r.runCommand(ctx, log)
+	if err == nil {
+		return c, nil
 	}
-	return c, nil
+	f := failure{err: fmt.Errorf("the image's default command, %s, has failed: %w", c, err), logs: []string{log}}
+	if !started {
+		f.atStart = true
+		f.advice = "The command ran without a network or mounts. If it needs variables, set them with --env. " +
+			"If it cannot run alone, use --skip-default-command."
+	}
+	return nil, f.explain()
 }
 
-// runCommand runs the default command, and tests its broker. The container has no network, so that it can neither
-// take a port of this machine, nor join a real cluster that the image is configured for.
-func (r *runtime) runCommand(ctx context.Context, logPath string) (err error) {
+// runCommand runs the default command, and tests its broker. started reports whether a broker has answered. The
+// container has no network, so that it can neither take a port of this machine, nor join a real cluster that the image
+// is configured for.
+func (r *runtime) runCommand(ctx context.Context, logPath string) (started bool, err error) {
 	l := r.image
 	log, err := os.Create(logPath)
 	if err != nil {
-		return err
+		return false, err
 	}
 	defer log.Close()
 
@@ -99,17 +103,17 @@ func (r *runtime) runCommand(ctx context.Context, logPath string) (err error) {
 
 	broker, options, err := r.awaitBroker(running)
 	if err != nil {
-		return err
+		return false, err
 	}
 	client, err := kgo.NewClient(options...)
 	if err != nil {
-		return err
+		return true, err
 	}
 	defer client.Close()
 	if err := r.checkProfile(running, client, broker); err != nil {
-		return err
+		return true, err
 	}
-	return r.checkCodecs(running, broker, options...)
+	return true, r.checkCodecs(running, broker, options...)
 }
 
 // awaitBroker waits until a broker answers on Kafka's default port, or on one that the image exposes. It returns the

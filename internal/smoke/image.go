@@ -244,13 +244,14 @@ func (l *loadedImage) startContainer(ctx context.Context, r *runtime) error {
 
 // scriptCommand returns a [localkafka.Spec.Command] that runs the scripts of a Kafka home in the container.
 func (l *loadedImage) scriptCommand(home string) func(*localkafka.Node, string, ...string) []string {
-	setsLogDir := slices.ContainsFunc(slices.Concat(l.config.Config.Env, l.workspace.env), func(variable string) bool {
-		return strings.HasPrefix(variable, "LOG_DIR=")
-	})
+	// An orchestrator such as Strimzi sets LOG_DIR for an image with a read-only Kafka home, so the test does too. If
+	// the default command is skipped, that could hide that the image's user cannot write its logs.
+	keepsLogDir := l.SkipCommand || slices.ContainsFunc(slices.Concat(l.config.Config.Env, l.workspace.env),
+		func(variable string) bool { return strings.HasPrefix(variable, "LOG_DIR=") })
 	return func(n *localkafka.Node, class string, args ...string) []string {
 		shareWithAll(filepath.Dir(n.Dir))
 		line := []string{l.engine, "exec", "--env", marker(n.IDsPath())}
-		if !setsLogDir { // the Kafka home is read-only in images whose orchestrator sets the variable, such as Strimzi's
+		if !keepsLogDir {
 			line = append(line, "--env", logDir(n))
 		}
 		// The umask lets this program delete the node's files, which may belong to another user.

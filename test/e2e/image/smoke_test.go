@@ -109,6 +109,9 @@ func TestSmokeFailsBrokenArtifacts(t *testing.T) {
 		isStatic bool
 	}{
 		"a user who cannot write the home": {artifact: derived(image, "USER 10001"), cause: "Permission denied"},
+		"the same user, if the default command is skipped": {
+			artifact: derived(image, "USER 10001", "--skip-default-command"), cause: "Permission denied",
+		},
 		"a second garbage collector": {
 			artifact: derived(image, "ENV JAVA_TOOL_OPTIONS=-XX:+UseSerialGC"), cause: "Multiple garbage collectors",
 		},
