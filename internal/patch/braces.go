@@ -97,10 +97,10 @@ func (f *editedFile) removeBraces() {
 		}
 
 		// These are the indexes of the comment and of the lines in the braces, in their new order.
-		order := lo.RangeFrom(at+1, count+1)
-		order[0] = at
+		order := []int{at}
 		inner := indentOf(f.lines[at+2])
-		for _, i := range order[1:] {
+		for i := at + 2; i < at+2+count; i++ {
+			order = append(order, i)
 			if rest, isIndented := strings.CutPrefix(f.lines[i], inner); isIndented {
 				f.lines[i] = indent + rest
 			}

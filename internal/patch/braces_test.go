@@ -43,7 +43,8 @@ func codeOf(t *testing.T, sources, data texts, profile versions.Profile) string 
 	catalog, err := anchor.ReadCatalog(data.fs())
 	require.NoError(t, err)
 	release := versions.Release{Version: semver.MustParse("4.4.0")}
-	plan, err := patch.NewPlan(sources.fs(), catalog, versions.Target{Release: release, Mode: versions.KRaft, Profile: profile})
+	target := versions.Target{Release: release, Mode: versions.KRaft, Profile: profile}
+	plan, err := patch.NewPlan(sources.fs(), catalog, target)
 	require.NoError(t, err)
 	require.NoError(t, plan.Err())
 	return commentOrSpace.ReplaceAllString(string(plan.Tree.Files[0].After), " ")

@@ -519,7 +519,10 @@ func (im *importer) checkMinimal(catalog *anchor.Catalog, full Tree) error {
 		return fmt.Errorf("in the minimal profile: %w", err)
 	}
 
-	kept := lo.CountValuesBy(plan.Matches, func(m anchor.Match) string { return m.Hook })
+	kept := map[string]int{}
+	for _, m := range plan.Matches {
+		kept[m.Hook]++
+	}
 	for _, f := range im.catalog.Minimal().For(im.plan.Target) {
 		for _, hook := range f.Hooks {
 			if kept[hook.ID]--; kept[hook.ID] < 0 && hook.Place.Op != anchor.Import {

@@ -42,7 +42,7 @@ var scripts = map[string]string{
 	localkafka.ZooKeeperClass: "bin/zookeeper-server-start.sh",
 }
 
-// checkJars checks the jars of a Kafka home, and describes their patch. origin is the user's name of its libs directory.
+// checkJars checks the jars of a Kafka home, and describes their patch. origin names its libs directory in errors.
 func checkJars(home, origin string) (Subject, error) {
 	patch, err := host.DeclaredPatch(home)
 	if err != nil {

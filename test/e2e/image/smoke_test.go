@@ -157,7 +157,7 @@ func TestSmokeFailsBrokenArtifacts(t *testing.T) {
 		},
 		"a damaged zstd":  {artifact: homeWith(editJar("zstd-jni", damageLibrary)), cause: "UnsatisfiedLinkError"},
 		"a damaged lz4":   {artifact: homeWith(editJar("lz4-java", damageLibrary)), cause: "liblz4-java"},
-		"too old a Java":  {artifact: homeWith(editJar("kafka_2.13", requireNewerJava)), cause: "UnsupportedClassVersionError"},
+		"too old a Java":  {artifact: homeWith(editJar("kafka_2.13", requireNewerJava)), cause: "UnsupportedClassVersion"},
 		"no start script": {artifact: homeWith(removeFile("bin/kafka-server-start.sh")), cause: "kafka-server-start.sh"},
 		"a start script that leaves a daemon": {
 			artifact: homeWith(editScript("kafka-server-start.sh", `exec (.*)`, "setsid $1 &")), cause: "exit status 0",
