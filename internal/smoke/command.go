@@ -61,8 +61,8 @@ func (r *runtime) checkCommand(ctx context.Context) (*DefaultCommand, error) {
 	f := failure{err: fmt.Errorf("the image's default command, %s, has failed: %w", c, err), logs: []string{log}}
 	if !started {
 		f.atStart = true
-		f.advice = "The command ran without a network or mounts. If it needs variables, set them with --env. " +
-			"If it cannot run alone, use --skip-default-command."
+		f.advice = "The command ran as the image's user, without a network or mounts. If it needs variables, set them " +
+			"with --env. Use --skip-default-command only if it needs mounts or other nodes."
 	}
 	return nil, f.explain()
 }
@@ -88,7 +88,7 @@ func (r *runtime) runCommand(ctx context.Context, logPath string) (started bool,
 		if err := cmd.Run(); cmd.ProcessState == nil {
 			stop(err)
 		}
-		stop(fmt.Errorf("it has ended (%v)", cmd.ProcessState))
+		stop(fmt.Errorf("the container has ended (%v)", cmd.ProcessState))
 	}()
 	defer func() {
 		if cause := context.Cause(running); cause != nil {

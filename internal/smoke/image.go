@@ -160,8 +160,8 @@ func (l *loadedImage) resolve(ctx context.Context) (img v1.Image, d Digests, err
 	source, temp := l.Reference, l.workspace.artifactDir()
 	if isInEngine(source) {
 		source = filepath.Join(temp, "saved.tar")
-		if err := l.run(ctx, "save", "--output", source, "--", l.Reference); err != nil {
-			return nil, d, errkind.Invalid.Errorf("%w; the name of an image in a registry must include the registry", err)
+		if d.ImageID, err = l.export(ctx, source); err != nil {
+			return nil, d, err
 		}
 	}
 	opened, err := image.Open(ctx, source, l.Registry, temp)
@@ -186,16 +186,26 @@ func (l *loadedImage) resolve(ctx context.Context) (img v1.Image, d Digests, err
 		}
 	}
 
+	if d.ImageID != "" {
+		return img, d, nil // the engine may have converted the image, so the digests of the export identify nothing
+	}
 	digest, digestErr := img.Digest()
 	id, idErr := img.ConfigName()
-	d.ImageID = id.String()
-	if source == l.Reference { // an engine exports a new manifest, whose digest identifies nothing
-		d.Digest = digest.String()
-	}
+	d.Digest, d.ImageID = digest.String(), id.String()
 	if opened.Digest != d.Digest {
 		d.IndexDigest = opened.Digest
 	}
 	return img, d, errors.Join(digestErr, idErr)
+}
+
+// export writes an image in the engine's storage to an archive, and returns its ID there.
+func (l *loadedImage) export(ctx context.Context, archive string) (string, error) {
+	out, err := output(ctx, time.Minute, l.engine, "image", "inspect", "--format", "{{.Id}}", "--", l.Reference)
+	if err != nil {
+		return "", errkind.Invalid.Errorf("%w; the name of an image in a registry must include the registry", err)
+	}
+	id := "sha256:" + strings.TrimPrefix(strings.TrimSpace(string(out)), "sha256:") // podman omits the prefix
+	return id, l.run(ctx, "save", "--output", archive, id)
 }
 
 // checkImageJars checks the jars of every Kafka home in an image. It returns the path of the first home.

@@ -41,10 +41,12 @@ func patchedImage(t *testing.T, version string) string {
 	return name
 }
 
+const derivedImage = "localhost/observer-patch-test/derived:1"
+
 // derived returns an image with further lines of a Containerfile.
 func derived(image, lines string, flags ...string) artifact {
 	return func(t *testing.T) []string {
-		return append([]string{derive(t, image, "localhost/observer-patch-test/derived:1", lines+"\n")}, flags...)
+		return append([]string{derive(t, image, derivedImage, lines+"\n")}, flags...)
 	}
 }
 

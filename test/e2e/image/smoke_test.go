@@ -66,7 +66,10 @@ func TestSmokePassesUnusualArtifacts(t *testing.T) {
 			editScript("kafka-server-start.sh", `exec `, "KAFKA_HEAP_OPTS='-Xms2G -Xmx2G' "))},
 		"a JMX port that is turned off for the test": {
 			derived(image, "ENV JMX_PORT="+freePort(t), "--env", "JMX_PORT="),
-			func(t *testing.T, r smoke.Result) { assert.Equal(t, []string{"JMX_PORT"}, r.Variables) },
+			func(t *testing.T, r smoke.Result) {
+				assert.Equal(t, []string{"JMX_PORT"}, r.Variables)
+				assert.Equal(t, "sha256:"+run(t, "podman", "inspect", "--format={{.Id}}", derivedImage), r.ImageID)
+			},
 		},
 		"Strimzi's layout, with a read-only home and no command": {
 			derived(image, "USER root\nRUN chown -R root:root /opt/kafka\nUSER 1001\nCMD [\"/bin/bash\"]"),

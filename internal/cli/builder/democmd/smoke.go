@@ -44,7 +44,8 @@ its default command is tested too. A bundle needs 2 GB of memory.
 The command executes ARTIFACT, so do not run it where it can read a signing key.`,
 		Example: `  observer-patch smoke dist/4.1.0-kraft-minimal
   observer-patch smoke /opt/kafka
-  observer-patch smoke kafka.tar --platform linux/arm64`,
+  observer-patch smoke kafka.tar --platform linux/arm64
+  observer-patch smoke registry.example/kafka:4.1.0-observer --env JMX_PORT=`,
 		Args: cli.ExactlyOneArg("a bundle, a tarball, a Kafka home or an image"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := checkLinux(); err != nil {
@@ -110,7 +111,7 @@ func describeResult(r smoke.Result) []string {
 	add(" ", "index", r.IndexDigest)
 	add(" ", "digest", r.Digest)
 	add(" ", "image ID", r.ImageID)
-	add(" ", "--env", strings.Join(r.Variables, ", "))
+	add(" ", "overridden", strings.Join(r.Variables, ", "))
 
 	if c := r.DefaultCommand; c != nil && c.NotTested != "" {
 		add("-", "command", "the default command was NOT tested, because "+c.NotTested)
