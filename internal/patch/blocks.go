@@ -217,7 +217,9 @@ func (a *aligner) blockAt(n, at int) bool {
 func (a *aligner) possibleEnds(n, next int) []int {
 	var ends []int
 	for end := a.blocks[n].index + 2; end <= a.startOf(n+1); end++ {
-		ends = append(ends, end)
+		if a.mayEndAt(n, end) {
+			ends = append(ends, end)
+		}
 	}
 
 	samePlace := block{file: a.editedFile, at: next}

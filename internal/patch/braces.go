@@ -119,6 +119,18 @@ func (f *editedFile) removeBraces() {
 	}
 }
 
+// mayEndAt reports whether block n may end before the line with the given index. Within braces, the only line of
+// upstream is the statement.
+func (a *aligner) mayEndAt(n, end int) bool {
+	for _, braced := range a.braced {
+		if index := a.blocks[n].index; braced.start() <= index && index < braced.end() {
+			rest := min(a.startOf(n+1), braced.end()) - end
+			return rest == 0 || rest == 1 && strings.TrimSpace(a.lines[end]) != ""
+		}
+	}
+	return true
+}
+
 // isBraced reports whether the line with the given index was in braces.
 func (f *editedFile) isBraced(index int) bool {
 	return slices.ContainsFunc(f.braced, func(l Lines) bool { return l.start() <= index && index < l.end() })

@@ -87,9 +87,19 @@ func TestHunksAtOneLineShareTheirBraces(t *testing.T) {
 				"    small()\n}\n",
 			wantMinimal: "{ feed(hens) small() } open()", wantFull: "{ feed(hens) large() small() } open()",
 		},
+		"a hunk ends with a blank line, as does the branch": {
+			small: "after", large: "after", upstream: branch + "\n",
+			resolution:  large + "{\n  feed(hens)\n  large()\nBLANK\n  " + small + "  small()\n}\n",
+			wantMinimal: "{ feed(hens) small() } open()", wantFull: "{ feed(hens) large() small() } open()",
+		},
+		"the statement is deleted": {
+			small: "after", large: "after", upstream: branch,
+			resolution: large + "{\n  large()\n  " + small + "  small()\n}\n",
+			wantErr:    "is missing",
+		},
 		"one hunk repeats the statement that the other replaces": {
 			small: "after", large: "after", upstream: branch,
-			resolution: small + "try { feed(hens) } finally small() +\n" + large + "large()\n",
+			resolution: small + "try { feed(hens) } finally small() +\n" + large + "larger()\n",
 			wantErr:    "twice",
 		},
 		"one hunk closes the bracket of the other": {
@@ -105,6 +115,7 @@ func TestHunksAtOneLineShareTheirBraces(t *testing.T) {
 			resolution := "$1"
 			if test.resolution != "" {
 				resolution = strings.TrimRight(strings.ReplaceAll("\n"+test.resolution, "\n", "\n      "), " ")[1:]
+				resolution = strings.ReplaceAll(resolution, "      BLANK", "")
 			}
 			tree[barnFile] = conflictPattern.ReplaceAllString(tree[barnFile], resolution)
 

@@ -288,6 +288,11 @@ func (im *importer) importBlock(b *block, above, below []*block) error {
 		return im.editor.PutHunk(file, hook)
 	}
 
+	if known != nil && b.replaces && known.Place.Op != anchor.Replace && b.text() == known.PlaceIn(im.plan.Target).Body {
+		return b.errorf("hunk %s only adds code, but Kafka's line %q is missing here; restore that line",
+			known.Hunk, anchor.Excerpt(strings.TrimSpace(b.file.upstream[b.at])))
+	}
+
 	place, err := im.derivePlace(b, hook, above, below)
 	if err != nil {
 		return err

@@ -93,8 +93,8 @@ func (m Mismatch) String() string {
 	}
 
 	if m.Cause == NoBlock {
-		b.WriteString(", but a statement cannot be added there; if the hunk belongs in a body without braces, " +
-			"add 'braces: true' to its anchor, and otherwise move it")
+		b.WriteString(", but a statement cannot be added there; move the hunk or, if that line is a whole " +
+			"body without braces, add 'braces: true' to its anchor")
 	}
 
 	fmt.Fprintf(&b, " (%s)", m.Pos)
