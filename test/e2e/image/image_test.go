@@ -68,7 +68,7 @@ func TestPatchedImageRuns(t *testing.T) {
 		const name = "localhost/observer-patch-test/containerfile"
 		run(t, "podman", "build", "--network=host", "--pull=false",
 			"-f", framework.RepositoryPath(t, "ci/Containerfile"), "--build-arg=BASE="+base, "-t", name,
-			framework.Bundle(t, framework.Version))
+			framework.BundleWith(t, framework.Version, versions.Minimal))
 		requirePatched(t, base, name, "/opt/kafka")
 		start(t, name).requireRecompression(t)
 	})
@@ -128,7 +128,7 @@ func requirePatched(t *testing.T, base, name, home string) {
 	t.Cleanup(func() { remove(t, name) })
 	requireSameFiles(t, base, name, home)
 
-	dir := framework.Bundle(t, framework.Version)
+	dir := framework.BundleWith(t, framework.Version, versions.Minimal)
 	const script = `cd /bundle
 same() { [ "$(sha256sum <"$1")" = "$(sha256sum <"$2")" ]; }
 sha256sum --version
