@@ -100,7 +100,8 @@ func (c *Cluster) start(ctx context.Context) error {
 
 // prepareNodes reserves ports and writes every node's directory.
 func (c *Cluster) prepareNodes() (err error) {
-	if c.spawner, err = newSpawner(); err != nil {
+	// A container engine needs all capabilities to run a process as root.
+	if c.spawner, err = newSpawner(c.Spec.Command == nil); err != nil {
 		return err
 	}
 	if c.ports, err = newPorts(); err != nil {

@@ -15,14 +15,19 @@ type spawner struct {
 	done chan struct{}
 }
 
-func newSpawner() (*spawner, error) {
+// newSpawner starts the thread. With restrict, its children are subject to file permissions even as root.
+func newSpawner(restrict bool) (*spawner, error) {
 	s := &spawner{work: make(chan func()), done: make(chan struct{})}
 	ready := make(chan error)
 	go func() {
 		// The thread is never unlocked, so that no other goroutine runs with its reduced capabilities.
 		runtime.LockOSThread()
 		defer close(s.done)
-		ready <- dropDACOverride()
+		var err error
+		if restrict {
+			err = dropDACOverride()
+		}
+		ready <- err
 		for f := range s.work {
 			f()
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 func TestSpawnerDropsDACOverride(t *testing.T) {
-	s, err := newSpawner()
+	s, err := newSpawner(true)
 	require.NoError(t, err)
 	defer s.close()
 	secret := filepath.Join(t.TempDir(), "ids")
@@ -31,7 +31,7 @@ func TestSpawnerDropsDACOverride(t *testing.T) {
 }
 
 func TestSpawnerProcessGroup(t *testing.T) {
-	s, err := newSpawner()
+	s, err := newSpawner(true)
 	require.NoError(t, err)
 	defer s.close()
 	cmd := exec.Command("sleep", "60")
@@ -46,7 +46,7 @@ func TestSpawnerProcessGroup(t *testing.T) {
 // The test re-executes itself as a parent process that starts a child, and then kills the parent with SIGKILL.
 func TestSpawnerParentDeath(t *testing.T) {
 	if os.Getenv("LAB_OF_THE_TEST") == "1" {
-		s, err := newSpawner()
+		s, err := newSpawner(true)
 		require.NoError(t, err)
 		cmd := exec.Command("sleep", "600")
 		require.NoError(t, s.start(cmd))

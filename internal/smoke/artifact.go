@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -67,7 +68,8 @@ func onHost(w workspace, s Subject, program func(n *localkafka.Node, class strin
 	}
 	r.command = func(n *localkafka.Node, class string, args ...string) []string {
 		variables := []string{
-			marker(n.IDsPath()),
+			marker(n.Dir),
+			idsFile(n),
 			logDir(n), // the default is in the Kafka home
 			"JAVA_TOOL_OPTIONS=-Djava.io.tmpdir=" + n.Dir, // a killed JVM does not delete its unpacked libraries
 		}
@@ -111,10 +113,12 @@ func (b Bundle) open(_ context.Context, w workspace) (*runtime, error) {
 	}
 	subject := Subject{Kafka: b.Target.Release.String(), Profile: b.Target.Profile, mode: b.Target.Mode}
 	subject.Digest = digest
-	return onHost(w, subject, func(n *localkafka.Node, class string) []string {
-		// A bundle has no scripts. This is the heap that kafka-run-class.sh gives a class by default.
+	// A bundle has no scripts. It gets the default heap of kafka-run-class.sh, and a log cleaner that fits in it.
+	r, err := onHost(w, subject, func(n *localkafka.Node, class string) []string {
 		return slices.Concat([]string{b.Java, "-Xmx256M"}, n.RuntimeFlags(b.Classpath), []string{class})
 	})
+	r.properties = map[string]string{"log.cleaner.dedupe.buffer.size": "4194304"}
+	return r, err
 }
 
 // Home is the directory of a Kafka installation. It runs with its own scripts, and with the Java that they find.
@@ -137,6 +141,14 @@ func openHome(w workspace, home, origin, digest string) (*runtime, error) {
 		return nil, err
 	}
 	subject.Digest = digest
+
+	// The nodes write their logs elsewhere, so they would not notice this.
+	logs := filepath.Join(home, "logs")
+	_, absent := os.Lstat(logs)
+	if info, err := os.Stat(logs); absent == nil && (err != nil || !info.IsDir()) && !setsLogDir(w.env) {
+		return nil, errors.New("'logs' in the Kafka home is a dangling link or a file, so a broker would not start; " +
+			"repair it or, if your service sets LOG_DIR, pass a temporary directory with --env")
+	}
 	return onHost(w, subject, func(_ *localkafka.Node, class string) []string {
 		return []string{filepath.Join(home, scripts[class])}
 	})
@@ -164,7 +176,31 @@ func (t Tarball) open(ctx context.Context, w workspace) (*runtime, error) {
 	if libs, _ := filepath.Glob(filepath.Join(home, "*", "libs")); len(libs) == 1 {
 		home = filepath.Dir(libs[0])
 	}
+	if _, err := os.Lstat(filepath.Join(home, "libs")); err != nil {
+		return nil, errkind.Invalid.Errorf("%s has no directory with bin and libs; if it is an image, decompress it", t)
+	}
+	if err := checkLinks(w.artifactDir(), home); err != nil {
+		return nil, fmt.Errorf("%s: %w", t, err)
+	}
 	return openHome(w, home, string(t), digest)
+}
+
+// checkLinks returns an error if a script or a jar of home is a link that leaves the directory unpacked.
+func checkLinks(unpacked, home string) error {
+	unpacked, err := filepath.EvalSymlinks(unpacked)
+	if err != nil {
+		return err
+	}
+	for _, pattern := range []string{"bin", "libs", "bin/*", "libs/*"} {
+		names, _ := fs.Glob(os.DirFS(home), pattern)
+		for _, name := range names {
+			target, err := filepath.EvalSymlinks(filepath.Join(home, name))
+			if err == nil && !strings.HasPrefix(target, unpacked+"/") {
+				return fmt.Errorf("%s is a link to %s, which other machines may lack; pack it with 'tar -h'", name, target)
+			}
+		}
+	}
+	return nil
 }
 
 // fileDigest returns the SHA-256 of a file, as sha256:HEX.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -30,7 +31,8 @@ const (
 )
 
 const (
-	topic = "smoke"
+	topic   = "smoke"
+	listKey = "observer.broker.ids"
 
 	// stopTime is how long writes must stay unacknowledged to count as stopped.
 	stopTime = 2 * time.Second
@@ -41,11 +43,12 @@ type Check string
 
 // The checks, in their order.
 const (
-	Starts     Check = "start"
-	Controller Check = "controller"
-	Observes   Check = "observer"
-	Codecs     Check = "codecs"
-	Promotion  Check = "promotion"
+	Starts       Check = "start"
+	Controller   Check = "controller"
+	Observes     Check = "observer"
+	Codecs       Check = "codecs"
+	Coordinators Check = "coordinators"
+	Promotion    Check = "promotion"
 )
 
 // Cluster describes the test of one mode.
@@ -109,6 +112,7 @@ func (r *runtime) testCluster(ctx context.Context, mode versions.Mode, dir strin
 		{Controller, t.checkController},
 		{Observes, t.checkObserver},
 		{Codecs, t.checkNativeCodecs},
+		{Coordinators, t.checkCoordinators},
 		{Promotion, t.checkPromotion},
 	} {
 		if err := step.run(ctx); err != nil || ctx.Err() != nil {
@@ -129,12 +133,15 @@ func (t *clusterTest) explain(check Check, err error) error {
 	nodes, _ := filepath.Glob(filepath.Join(t.dir, "*"))
 	if exit, hasEnded := errors.AsType[*exitError](err); hasEnded {
 		nodes, f.atStart = []string{exit.node.Dir}, true
+		if exit.status.Success() {
+			f.advice = "The start script must not leave the JVM in the background, as -daemon does."
+		}
 	}
 	for _, dir := range nodes {
 		// The second file is for a logging configuration that does not write to the standard output.
 		f.logs = append(f.logs, filepath.Join(dir, "node.log"), filepath.Join(dir, "logs", "server.log"))
 	}
-	if t.Mode == versions.ZK && t.runtime.subject.mode == versions.Both {
+	if t.Mode == versions.ZK && t.runtime.subject.mode == versions.Both && f.advice == "" {
 		f.advice = "The jars are patched for both modes. If you do not use ZooKeeper, build them with --mode kraft."
 	}
 	return f.explain()
@@ -158,10 +165,17 @@ func (t *clusterTest) start(ctx context.Context) (err error) {
 		Command:  t.runtime.command,
 		OnExit:   func(n *localkafka.Node, status *os.ProcessState) { t.abort(&exitError{n, status}) },
 		Patience: t.runtime.patience(),
+		// Smaller buffers and thread pools would hide that the artifact's JVM options leave too little memory.
+		KafkaDefaults: true,
 		Properties: map[string]string{
 			"initial.broker.registration.timeout.ms": fmt.Sprint(t.runtime.patience().Milliseconds()),
+			"min.insync.replicas":                    "2",
+			"offsets.topic.num.partitions":           "1",
+			"transaction.state.log.num.partitions":   "1",
+			"group.initial.rebalance.delay.ms":       "0",
 		},
 	}
+	maps.Copy(spec.Properties, t.runtime.properties)
 	if t.Mode == versions.ZK {
 		spec.First = leader
 		spec.Properties["zookeeper.session.timeout.ms"] = "9000" // as long as a session in KRaft mode
@@ -191,7 +205,10 @@ func (t *clusterTest) start(ctx context.Context) (err error) {
 	properties, err := t.runtime.systemProperties(ctx, java.program)
 	t.User, t.Architecture = java.user, properties["os.arch"]
 	t.Java = properties["java.vm.name"] + " " + properties["java.runtime.version"]
-	return err
+	if err != nil || t.runtime.image == nil {
+		return err
+	}
+	return t.runtime.image.checkArchitecture(t.Architecture)
 }
 
 // checkProfile shows that a broker runs the profile that the artifact's jars declare.
@@ -233,7 +250,7 @@ func (r *runtime) checkProfile(ctx context.Context, client *kgo.Client, broker i
 
 // setObservers stores the observer list in the cluster, and waits until the running brokers have it.
 func (t *clusterTest) setObservers(ctx context.Context, list string) error {
-	if err := t.cluster.Configure(ctx, map[string]*string{"observer.broker.ids": &list}); err != nil {
+	if err := t.cluster.Configure(ctx, map[string]*string{listKey: &list}); err != nil {
 		return err
 	}
 	return t.cluster.AwaitConvergence(ctx)

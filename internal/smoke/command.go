@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/samber/lo"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -113,7 +115,29 @@ func (r *runtime) runCommand(ctx context.Context, logPath string) (started bool,
 	if err := r.checkProfile(running, client, broker); err != nil {
 		return true, err
 	}
+	if err := r.checkValidation(running, client); err != nil {
+		return true, err
+	}
 	return true, r.checkCodecs(running, broker, options...)
+}
+
+// checkValidation shows the one decision of a patched controller that needs only one broker: it rejects an invalid
+// observer list.
+func (r *runtime) checkValidation(ctx context.Context, client *kgo.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, r.patience())
+	defer cancel()
+	invalid := []kadm.AlterConfig{{Name: listKey, Value: new("not a list")}}
+	responses, err := kadm.NewClient(client).ValidateAlterBrokerConfigs(ctx, invalid)
+	for _, response := range responses {
+		if response.Err == nil {
+			return errors.New("the controller accepts an invalid observer list, so it is not patched; remove the stock " +
+				"jars from its class path")
+		}
+		if !errors.Is(response.Err, kerr.InvalidConfig) && !errors.Is(response.Err, kerr.InvalidRequest) {
+			return fmt.Errorf("validate an observer list: %w", response.Err)
+		}
+	}
+	return err
 }
 
 // awaitBroker waits until a broker answers on Kafka's default port, or on one that the image exposes. It returns the

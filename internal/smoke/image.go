@@ -252,15 +252,24 @@ func (l *loadedImage) startContainer(ctx context.Context, r *runtime) error {
 	return fmt.Errorf("the image's user cannot run sh in a container: %w", err)
 }
 
+// checkArchitecture compares the os.arch of the image's JVM with its label. A machine with an emulator runs either.
+func (l *loadedImage) checkArchitecture(found string) error {
+	parsed, err := image.ParsePlatforms("linux/" + found)
+	if err == nil && parsed[0].Architecture != l.config.Architecture {
+		return fmt.Errorf("the image is labeled %s, but its Java is for %s; build it from a base for %[1]s",
+			l.config.Architecture, found)
+	}
+	return err
+}
+
 // scriptCommand returns a [localkafka.Spec.Command] that runs the scripts of a Kafka home in the container.
 func (l *loadedImage) scriptCommand(home string) func(*localkafka.Node, string, ...string) []string {
 	// An orchestrator such as Strimzi sets LOG_DIR for an image with a read-only Kafka home, so the test does too. If
 	// the default command is skipped, that could hide that the image's user cannot write its logs.
-	keepsLogDir := l.SkipCommand || slices.ContainsFunc(slices.Concat(l.config.Config.Env, l.workspace.env),
-		func(variable string) bool { return strings.HasPrefix(variable, "LOG_DIR=") })
+	keepsLogDir := l.SkipCommand || setsLogDir(l.config.Config.Env) || setsLogDir(l.workspace.env)
 	return func(n *localkafka.Node, class string, args ...string) []string {
 		shareWithAll(filepath.Dir(n.Dir))
-		line := []string{l.engine, "exec", "--env", marker(n.IDsPath())}
+		line := []string{l.engine, "exec", "--env", marker(n.Dir), "--env", idsFile(n)}
 		if !keepsLogDir {
 			line = append(line, "--env", logDir(n))
 		}

@@ -26,6 +26,8 @@ type runtime struct {
 	command func(n *localkafka.Node, class string, args ...string) []string
 	// prefix makes a command line run where the nodes run.
 	prefix []string
+	// properties are further settings of the nodes.
+	properties map[string]string
 	// image is nil if the nodes run on this machine.
 	image *loadedImage
 	// close removes all processes and containers.
@@ -40,11 +42,18 @@ func (r *runtime) patience() time.Duration {
 	return 2 * time.Minute
 }
 
-// marker returns the variable that gives a node an observer.ids file of its own. It also identifies the node's
-// processes, whatever its start script has forked. The marker of a directory matches all nodes below it.
-func marker(path string) string { return host.IDsFileVariable + "=" + path }
+// marker returns the variable that identifies the processes of the node in dir, whatever its start script has forked.
+// It is a prefix of the markers of all nodes below dir.
+func marker(dir string) string { return "OBSERVER_PATCH_SMOKE_NODE=" + dir + "/" }
+
+// idsFile returns the variable that keeps a node from reading the observer.ids file of a real installation.
+func idsFile(n *localkafka.Node) string { return host.IDsFileVariable + "=" + n.IDsPath() }
 
 func logDir(n *localkafka.Node) string { return "LOG_DIR=" + filepath.Join(n.Dir, "logs") }
+
+func setsLogDir(env []string) bool {
+	return slices.ContainsFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "LOG_DIR=") })
+}
 
 // These shell scripts find and kill the processes that have the marker $1.
 const (
@@ -62,7 +71,7 @@ func (r *runtime) shell(ctx context.Context, script string, args ...string) ([]b
 
 // kill ends the nodes below dir without a shutdown.
 func (r *runtime) kill(ctx context.Context, dir string) error {
-	_, err := r.shell(ctx, killProcesses, marker(dir+"/"))
+	_, err := r.shell(ctx, killProcesses, marker(dir))
 	return err
 }
 
@@ -83,7 +92,7 @@ var (
 
 // findJVM returns the Java process of a node.
 func (r *runtime) findJVM(ctx context.Context, n *localkafka.Node) (jvm, error) {
-	pids, err := r.shell(ctx, findProcesses+`processes "$1"`, marker(n.IDsPath()))
+	pids, err := r.shell(ctx, findProcesses+`processes "$1"`, marker(n.Dir))
 	if err != nil {
 		return jvm{}, err
 	}
@@ -94,8 +103,8 @@ func (r *runtime) findJVM(ctx context.Context, n *localkafka.Node) (jvm, error) 
 			return jvm{program: string(program[1]), user: user, memoryMap: text}, err
 		}
 	}
-	return jvm{}, fmt.Errorf("found no JVM of broker %d; its start script must pass %s on, and must not change the user",
-		n.ID, host.IDsFileVariable)
+	return jvm{}, fmt.Errorf("found no JVM of broker %d; its start script must keep the environment and the user",
+		n.ID)
 }
 
 // systemProperties returns the system properties of a java program.

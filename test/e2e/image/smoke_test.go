@@ -2,6 +2,7 @@ package image
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,11 +14,13 @@ import (
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/crane"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/smoke"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
@@ -61,7 +64,10 @@ func TestSmokePassesUnusualArtifacts(t *testing.T) {
 				assert.Contains(t, r.Clusters[0].Java, " 1.8.0")
 			},
 		},
-		"G1 in JAVA_TOOL_OPTIONS": {artifact: derived(image, "ENV JAVA_TOOL_OPTIONS=-XX:+UseG1GC")},
+		"root as the user, and G1 in JAVA_TOOL_OPTIONS": {
+			derived(image, "USER root\nENV JAVA_TOOL_OPTIONS=-XX:+UseG1GC"),
+			func(t *testing.T, r smoke.Result) { assert.Zero(t, r.Clusters[0].User) },
+		},
 		"a large heap, and a script that does not replace itself": {artifact: homeWith(
 			editScript("kafka-server-start.sh", `exec `, "KAFKA_HEAP_OPTS='-Xms2G -Xmx2G' "))},
 		"a JMX port that is turned off for the test": {
@@ -125,6 +131,32 @@ func TestSmokeFailsBrokenArtifacts(t *testing.T) {
 		"a default command that starts stock jars": {
 			artifact: withStockJars(image, `CMD ["env", "CLASSPATH=/stock/*", "/etc/kafka/start"]`), cause: "stock jars",
 		},
+		"a default command that starts a stock controller": {
+			artifact: withStockJars(image, `ENTRYPOINT ["env", "CLASSPATH=/stock/`+metadataJar+`.jar", "/etc/kafka/start"]`),
+			cause:    "invalid observer list",
+		},
+		"a heap that is too small for Kafka's defaults": {
+			artifact: homeWith(editScript("kafka-server-start.sh", `-Xms1G -Xmx1G`, "-Xmx128M")), cause: "OutOfMemoryError",
+		},
+		"no library for the group coordinator": {
+			artifact: homeWith(func(t *testing.T, home string) { require.NoError(t, os.Remove(findJar(t, home, "hash4j"))) }),
+			cause:    "hash4j",
+		},
+		"a dangling link for the logs": {
+			artifact: homeWith(func(t *testing.T, home string) {
+				require.NoError(t, os.Symlink("/mnt/none", filepath.Join(home, "logs")))
+			}),
+			cause: "'logs'", isStatic: true,
+		},
+		"a tarball with a link to the build machine": {
+			artifact: func(t *testing.T) []string {
+				home, outside := patchedHome(t, framework.Version), filepath.Join(t.TempDir(), "zstd.jar")
+				jar := findJar(t, home, "zstd-jni")
+				require.NoError(t, errors.Join(os.Rename(jar, outside), os.Symlink(outside, jar)))
+				return []string{pack(t, home)}
+			},
+			cause: "zstd.jar", isStatic: true,
+		},
 		"a LOG_DIR that cannot be written": {
 			artifact: derived(image, "ENV LOG_DIR=/var/log/kafka\nCMD [\"bash\"]"), cause: "/var/log/kafka",
 		},
@@ -163,7 +195,8 @@ func TestSmokeFailsBrokenArtifacts(t *testing.T) {
 		"too old a Java":  {artifact: homeWith(editJar("kafka_2.13", requireNewerJava)), cause: "UnsupportedClassVersion"},
 		"no start script": {artifact: homeWith(removeFile("bin/kafka-server-start.sh")), cause: "kafka-server-start.sh"},
 		"a start script that leaves a daemon": {
-			artifact: homeWith(editScript("kafka-server-start.sh", `exec (.*)`, "setsid $1 &")), cause: "exit status 0",
+			artifact: homeWith(editScript("kafka-server-start.sh", `exec (.*)`, "KAFKA_OBSERVER_IDS_FILE=ids setsid $1 &")),
+			cause:    "-daemon",
 		},
 		"a script that never returns": {
 			artifact: homeWith(editScript("kafka-storage.sh", `exec .*`, "echo waiting for NFS; sleep 9999; exit")),
@@ -244,6 +277,28 @@ func TestSmokeUnderEmulation(t *testing.T) {
 	assert.True(t, cluster.Emulated)
 }
 
+// The image would not start on the hardware that it is labeled for, but it does on a machine with an emulator.
+func TestSmokeFailsAMislabeledImage(t *testing.T) {
+	tier.Shard(t, "emulation")
+	requireContainers(t)
+	original := imageArchive(t, framework.Version, runtime.GOARCH)
+	opened, err := image.Open(t.Context(), original, image.Registry{}, t.TempDir())
+	require.NoError(t, err)
+	img := opened.Images[0]
+	config, err := img.ConfigFile()
+	require.NoError(t, err)
+	config.Architecture = map[string]string{"amd64": "arm64", "arm64": "amd64"}[runtime.GOARCH]
+	img, err = mutate.ConfigFile(img, config)
+	require.NoError(t, err)
+	mislabeled := filepath.Join(t.TempDir(), "layout")
+	require.NoError(t, crane.SaveOCI(img, mislabeled))
+
+	result, _ := runSmoke(t, mislabeled, "--skip-default-command")
+
+	assert.Equal(t, exit.Failed, result.Code)
+	assert.Contains(t, result.Stderr, "labeled "+config.Architecture)
+}
+
 func TestSmokeOfAnImageNeedsAnEngine(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	result := clitest.Run(t, "smoke", "example.org/kafka:4.1.0")
@@ -259,8 +314,9 @@ func requireSmoke(t *testing.T, args ...string) (result smoke.Result) {
 
 	require.NotEmpty(t, result.Clusters)
 	for _, cluster := range result.Clusters {
-		assert.Equal(t, []smoke.Check{smoke.Starts, smoke.Controller, smoke.Observes, smoke.Codecs, smoke.Promotion},
-			cluster.Passed)
+		assert.Equal(t, []smoke.Check{
+			smoke.Starts, smoke.Controller, smoke.Observes, smoke.Codecs, smoke.Coordinators, smoke.Promotion,
+		}, cluster.Passed)
 	}
 	assert.Empty(t, files)
 	return result

@@ -54,6 +54,7 @@ jobs:
           echo "lock=$(gzip < observer-patch.lock | base64 --wrap=0)" >> "$GITHUB_OUTPUT"
       - name: Smoke test
         id: smoke
+        timeout-minutes: 20 # if the whole job timed out instead, the next steps would not run
         run: |
           mkdir "$RUNNER_TEMP/smoke"
           TMPDIR=$RUNNER_TEMP/smoke observer-patch smoke dist/image.tar 2>&1 | tee "$RUNNER_TEMP/smoke/output.txt"

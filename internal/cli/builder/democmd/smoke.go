@@ -35,8 +35,8 @@ func NewSmoke(env *cmdutil.Env) *cobra.Command {
 		Use:   "smoke ARTIFACT",
 		Short: "Start brokers from a bundle, a tarball, a Kafka home or an image, and test them",
 		Long: `Start three brokers from ARTIFACT on this machine, and check that the controller is patched, that the observer
-copies every record, that each compression codec works, and that a promotion restores writes without a loss. Jars
-that are patched for both KRaft and ZooKeeper are tested in both modes.
+copies every record, that the codecs and coordinators work, and that a promotion restores writes without a loss.
+Jars that are patched for both KRaft and ZooKeeper are tested in both modes.
 
 An image, a tarball or a Kafka home runs with its own scripts and JVM options. An image needs podman or Docker, and
 its default command is tested too. A bundle needs 2 GB of memory.
@@ -105,7 +105,7 @@ func describeResult(r smoke.Result) []string {
 	lines := []string{fmt.Sprintf("Kafka %s, %s profile", r.Kafka, r.Profile)}
 	add := func(mark, name, text string) {
 		if text != "" {
-			lines = append(lines, fmt.Sprintf("%s %-10s  %s", mark, name, text))
+			lines = append(lines, fmt.Sprintf("%s %-12s  %s", mark, name, text))
 		}
 	}
 	add(" ", "index", r.IndexDigest)
@@ -133,11 +133,12 @@ func describeCheck(check smoke.Check, c smoke.Cluster) string {
 		architecture += " (emulated)"
 	}
 	return map[smoke.Check]string{
-		smoke.Starts:     fmt.Sprintf("on %s, as user %d, with %s", architecture, c.User, c.Java),
-		smoke.Controller: "does not make the observer a leader",
-		smoke.Observes:   "copies every record, and stays out of the ISR",
-		smoke.Codecs:     "gzip, snappy, lz4 and zstd work, with their native libraries",
-		smoke.Promotion:  fmt.Sprintf("writes stop and resume; all %d acknowledged records are kept", c.Records),
+		smoke.Starts:       fmt.Sprintf("on %s, as user %d, with %s", architecture, c.User, c.Java),
+		smoke.Controller:   "does not make the observer a leader",
+		smoke.Observes:     "copies every record, and stays out of the ISR",
+		smoke.Codecs:       "gzip, snappy, lz4 and zstd work, with their native libraries",
+		smoke.Coordinators: "a transaction commits, and a consumer group reads it",
+		smoke.Promotion:    fmt.Sprintf("writes stop and resume; all %d acknowledged records are kept", c.Records),
 	}[check]
 }
 
