@@ -75,7 +75,8 @@ func (c *Cluster) Format(ctx context.Context, id int32, args ...string) error {
 	if err == nil {
 		return nil
 	}
-	if err = errors.Unwrap(err); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	err = errors.Unwrap(err)
+	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("%w after %v", ErrTimeout, c.Patience())
 	}
 	err = fmt.Errorf("format the storage of node %d: %w\n%s", id, err, out)

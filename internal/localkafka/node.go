@@ -169,8 +169,8 @@ func (n *Node) serverCommand() []string {
 	return n.commandLine(args, ServerClass, n.ConfigPath())
 }
 
-// commandLine returns the command that runs a main class with the node's jars and logging configuration, or else
-// that of [Spec.Command].
+// commandLine returns the command that runs a main class with the node's jars and logging configuration. If
+// [Spec.Command] is set, it builds the command instead.
 func (n *Node) commandLine(jvmFlags []string, class string, args ...string) []string {
 	if n.command != nil {
 		return n.command(n, class, args...)

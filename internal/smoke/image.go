@@ -180,7 +180,8 @@ func (l *loadedImage) resolve(ctx context.Context) (img v1.Image, d Digests, err
 	if len(selected) != 1 {
 		return nil, d, errkind.Invalid.Errorf("--platform %s selects several images; test one at a time", l.Platform)
 	}
-	if img = selected[0]; opened.Name != "" {
+	img = selected[0]
+	if opened.Name != "" {
 		if img, err = image.Download(img, filepath.Join(temp, "download")); err != nil {
 			return nil, d, err
 		}

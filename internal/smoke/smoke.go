@@ -24,7 +24,7 @@ type Result struct {
 	Variables []string `json:"variables,omitempty"`
 	// DefaultCommand is nil unless the artifact is an image.
 	DefaultCommand *DefaultCommand `json:"defaultCommand,omitempty"`
-	// Clusters has an entry for each mode that the jars are patched for.
+	// Clusters lists the results by mode. Every mode that the jars are patched for is tested.
 	Clusters []Cluster `json:"clusters"`
 }
 
@@ -40,8 +40,8 @@ type Subject struct {
 
 // Digests identify an artifact. Each has the form sha256:HEX.
 type Digests struct {
-	// Digest is that of an image's manifest, of a tarball, or of a bundle's checksum file. A Kafka home and an image in
-	// the engine's storage have none.
+	// Digest is the hash of an image's manifest, a tarball, or a bundle's checksum file. It is empty for a Kafka home,
+	// and for an image in the engine's storage.
 	Digest string `json:"digest,omitempty"`
 	// IndexDigest is what a name has resolved to in its registry, if that is a multi-platform index.
 	IndexDigest string `json:"indexDigest,omitempty"`
