@@ -25,7 +25,7 @@ var ErrPatched = errors.New("is already patched")
 // The directory home is a temporary copy from an image or archive, so error messages show the path origin instead of
 // its libs directory.
 func CheckCompatible(home, origin string, b *bundle.Bundle) (jars []Jar, classPath []string, err error) {
-	h, err := Open(home)
+	h, err := openAndScan(home)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -33,9 +33,6 @@ func CheckCompatible(home, origin string, b *bundle.Bundle) (jars []Jar, classPa
 
 	set, err := loadInstallSet(b)
 	if err != nil {
-		return nil, nil, err
-	}
-	if err := h.scan(); err != nil {
 		return nil, nil, err
 	}
 
@@ -126,15 +123,11 @@ func (h *Home) planJar(set *installSet, j *bundleJar, log *slog.Logger) (Jar, er
 // CheckInstalled verifies that home has byte-identical copies of b's jars and that no other file shadows their
 // classes. A mismatch is an [errkind.Integrity] error.
 func CheckInstalled(home string, b *bundle.Bundle) error {
-	h, err := Open(home)
+	h, err := openAndScan(home)
 	if err != nil {
 		return err
 	}
 	defer h.Close()
-
-	if err := h.scan(); err != nil {
-		return err
-	}
 	return h.checkInstalled(b)
 }
 

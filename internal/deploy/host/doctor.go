@@ -121,14 +121,11 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 // jars in home. It needs no published jars. origin replaces the path of the libs directory in the error, because home
 // may be a temporary copy.
 func CheckJars(home, origin string) error {
-	h, err := Open(home)
+	h, err := openAndScan(home)
 	if err != nil {
 		return err
 	}
 	defer h.Close()
-	if err := h.scan(); err != nil {
-		return err
-	}
 
 	report := h.newReport()
 	report.checkModules(h)

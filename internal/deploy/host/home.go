@@ -52,6 +52,18 @@ type libFile struct {
 
 func (f libFile) isCoreOrMetadata() bool { return f.classes[coreClass] || f.classes[metadataClass] }
 
+// openAndScan opens the Kafka home at dir, and reads its jars.
+func openAndScan(dir string) (*Home, error) {
+	h, err := Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.scan(); err != nil {
+		return nil, errors.Join(err, h.Close())
+	}
+	return h, nil
+}
+
 // Open opens the Kafka home at dir, which contains bin, config and libs. Package managers often make libs a symlink; in
 // that case dir may also be the target of the link. Any other directory is an [errkind.Invalid] error.
 func Open(dir string) (*Home, error) {

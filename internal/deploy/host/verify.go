@@ -43,15 +43,11 @@ type Verdict struct {
 // DeclaredPatch returns the patch recorded in the jars of home, or nil if no jar is marked as patched. It does not
 // verify the jars.
 func DeclaredPatch(home string) (*Patch, error) {
-	h, err := Open(home)
+	h, err := openAndScan(home)
 	if err != nil {
 		return nil, err
 	}
 	defer h.Close()
-
-	if err := h.scan(); err != nil {
-		return nil, err
-	}
 	for _, f := range h.files {
 		if f.patch != nil {
 			return f.patch, nil
@@ -67,15 +63,11 @@ func DeclaredPatch(home string) (*Patch, error) {
 // home is a temporary copy of a Kafka home from an image or tarball. origin is the original path of its libs directory,
 // for error messages.
 func Verify(home, origin string, b *bundle.Bundle, published Published) (Verdict, error) {
-	h, err := Open(home)
+	h, err := openAndScan(home)
 	if err != nil {
 		return Verdict{}, err
 	}
 	defer h.Close()
-
-	if err := h.scan(); err != nil {
-		return Verdict{}, err
-	}
 
 	verdict := Verdict{ClassPath: map[string][]string{}}
 	problems := []error{h.checkKafkaJars(published)}
