@@ -64,7 +64,7 @@ func (b *block) isAt(m *anchor.Match) bool {
 	if m == nil || m.Path != b.file.path || b.replaces != (m.Op == anchor.Replace) {
 		return false
 	}
-	if !b.replaces && m.Braces != b.file.isBraced(b.index) {
+	if !b.replaces && m.Braces != nil && !b.file.isBraced(b.index) {
 		return false
 	}
 	if m.Op == anchor.After {
@@ -122,9 +122,13 @@ func (f *editedFile) findBlocks(matches []anchor.Match) error {
 		return nil
 	}
 
+	expected := lineAt(f.upstream, a.furthest)
+	if lineAt(f.lines, a.stuck) == strings.TrimSuffix(expected, "\n")+" {\n" {
+		return fmt.Errorf("%s:%d: expected %q; put the braces on lines of their own, below the comment of the first "+
+			"hunk, as 'apply --partial' does", f.path, f.numbers[a.stuck], anchor.Excerpt(expected))
+	}
 	return fmt.Errorf("%s:%d: expected %q; a change to upstream's code needs a line '%sHOOK: REASON' directly above it, "+
-		"and replaces at most one line", f.path, f.numbers[a.stuck],
-		anchor.Excerpt(lineAt(f.upstream, a.furthest)), anchor.Mark)
+		"and replaces at most one line", f.path, f.numbers[a.stuck], anchor.Excerpt(expected), anchor.Mark)
 }
 
 // aligner finds the end of each block by backtracking. A block has no end marker, and its last line, such as "}", may

@@ -21,57 +21,85 @@ import (
 //	    second()
 //	  }
 
-// addBraces merges the hunks at each line that needs braces into one replacement of that line.
+// addBraces merges the hunks at each statement that needs braces into one replacement of that statement.
 func addBraces(lines []string, matches []anchor.Match) ([]anchor.Match, error) {
 	for {
-		i := slices.IndexFunc(matches, func(m anchor.Match) bool { return m.Braces })
+		i := slices.IndexFunc(matches, func(m anchor.Match) bool { return m.Braces != nil })
 		if i < 0 {
 			return matches, nil
 		}
-		line := matches[i].Line()
+		statement := *matches[i].Braces
 		var group, others []anchor.Match
 		for _, m := range matches {
-			if m.Line() == line && (m.Braces || m.Op == anchor.Replace) {
+			if belongsTo(m, statement) {
 				group = append(group, m)
 			} else {
 				others = append(others, m)
 			}
 		}
 
-		merged, err := mergeInBraces(strings.TrimSpace(lines[line-1]), group)
+		merged, err := mergeInBraces(lines, statement, group)
 		if err != nil {
 			return nil, err
 		}
-		merged.Start, merged.End = line, line
 		matches = append(others, merged)
 	}
 }
 
-// mergeInBraces returns a replacement of statement by a block that has the statement and its hunks.
-func mergeInBraces(statement string, group []anchor.Match) (anchor.Match, error) {
-	indent := group[0].Indent
+// belongsTo reports whether a hunk goes within the braces around a statement.
+func belongsTo(m anchor.Match, statement anchor.Statement) bool {
+	first, last := statement.Start, statement.End
+	switch {
+	case m.Braces != nil:
+		return first <= m.Braces.Start && m.Braces.End <= last
+	case m.Op == anchor.Before:
+		first++
+	case m.Op == anchor.After:
+		last--
+	}
+	return first <= m.Line() && m.Line() <= last
+}
+
+// mergeInBraces returns a replacement of a statement by a block that contains the statement and its hunks.
+func mergeInBraces(lines []string, statement anchor.Statement, group []anchor.Match) (anchor.Match, error) {
+	lines = lines[statement.Start-1 : statement.End]
+	indent, text := indentOf(lines[0]), ""
+	for _, line := range lines {
+		text += strings.TrimPrefix(strings.TrimRight(line, "\r\n"), indent) + "\n"
+	}
+
+	// Apply the hunks to the statement alone, without its indentation.
+	above := statement.Start - 1
 	for i := range group {
 		m := &group[i]
-		m.Start, m.End, m.Column, m.Indent, m.Braces = 1, 1, m.Column-len(indent), "", false
+		m.Start, m.End = m.Line()-above, m.Line()-above
+		m.Column, m.Indent = m.Column-len(indent), strings.TrimPrefix(m.Indent, indent)
+		if m.Braces != nil && *m.Braces != statement {
+			m.Braces = &anchor.Statement{Start: m.Braces.Start - above, End: m.Braces.End - above}
+		} else {
+			m.Braces = nil
+		}
 	}
-	flat, edits, err := Apply([]byte(statement+"\n"), group)
+	flat, edits, err := Apply([]byte(text), group)
 	if err != nil {
 		return anchor.Match{}, err
 	}
 
 	body := anchor.SplitLines(flat)
 	comment := edits[0].NewLines.start()
-	why := strings.TrimSpace(strings.TrimPrefix(body[comment], anchor.Mark))
+	why := strings.TrimPrefix(strings.TrimSpace(body[comment]), anchor.Mark)
 	body = slices.Delete(body, comment, comment+1)
 	return anchor.Match{
 		Hook:     strings.Join(lo.Uniq(lo.Map(edits, func(e Edit, _ int) string { return e.Owner })), "+"),
 		Why:      why,
 		Path:     group[0].Path,
 		Op:       anchor.Replace,
+		Start:    statement.Start,
+		End:      statement.End,
 		Indent:   indent,
 		Body:     "{\n" + indented(strings.Join(body, ""), "  ") + "}",
 		Column:   len(indent),
-		Fragment: statement,
+		Fragment: strings.TrimRight(strings.Join(lines, ""), "\r\n")[len(indent):],
 		Pos:      edits[0].Pos,
 	}, nil
 }
@@ -85,10 +113,13 @@ func (f *editedFile) removeBraces() {
 			continue
 		}
 		// The statements that upstream has at this place, as the body of a branch without braces.
-		var statements []string
+		var statements [][]string
 		for i := 1; i < len(f.upstream); i++ {
-			if f.upstream[i-1] == f.lines[at-1] && anchor.IsBodyWithoutBraces(f.src, i+1) {
-				statements = append(statements, f.upstream[i])
+			if f.upstream[i-1] != f.lines[at-1] {
+				continue
+			}
+			if statement := anchor.BodyWithoutBraces(f.src, i+1); statement != nil {
+				statements = append(statements, statement)
 			}
 		}
 		count := slices.Index(f.lines[at+2:], indent+"}\n")
@@ -96,8 +127,8 @@ func (f *editedFile) removeBraces() {
 			continue
 		}
 
-		// These are the indexes of the comment and of the lines in the braces, in their new order.
-		order := []int{at}
+		// These are the indexes of the lines in the braces, to which that of the comment is added.
+		var order []int
 		inner := indentOf(f.lines[at+2])
 		for i := at + 2; i < at+2+count; i++ {
 			order = append(order, i)
@@ -105,12 +136,14 @@ func (f *editedFile) removeBraces() {
 				f.lines[i] = indent + rest
 			}
 		}
-		comment := 0
-		if slices.Contains(statements, f.lines[at+2]) {
-			order[0], order[1], comment = order[1], order[0], 1
+		// The first hunk begins where the lines depart from upstream's.
+		first := 0
+		for _, statement := range statements {
+			first = max(first, commonPrefix(f.lines[at+2:at+1+count], statement))
 		}
-		if isMark(f.lines[order[comment+1]]) { // the first hunk has a comment of its own
-			order = slices.Delete(order, comment, comment+1)
+		if hunk := f.lines[order[first]]; !isMark(hunk) {
+			f.lines[at] = indentOf(hunk) + strings.TrimPrefix(f.lines[at], indent)
+			order = slices.Insert(order, first, at)
 		}
 
 		f.lines = slices.Replace(f.lines, at, at+count+3, pick(f.lines, order)...)
@@ -119,13 +152,13 @@ func (f *editedFile) removeBraces() {
 	}
 }
 
-// mayEndAt reports whether block n may end before the line with the given index. Within braces, the only line of
-// upstream is the statement.
+// mayEndAt reports whether block n may end before the line with the given index. A blank line at the end of
+// a hunk within braces must not be taken for upstream's blank line below them.
 func (a *aligner) mayEndAt(n, end int) bool {
 	for _, braced := range a.braced {
 		if index := a.blocks[n].index; braced.start() <= index && index < braced.end() {
 			rest := min(a.startOf(n+1), braced.end()) - end
-			return rest == 0 || rest == 1 && strings.TrimSpace(a.lines[end]) != ""
+			return rest == 0 || rest > 0 && strings.TrimSpace(a.lines[end]) != ""
 		}
 	}
 	return true
@@ -134,6 +167,14 @@ func (a *aligner) mayEndAt(n, end int) bool {
 // isBraced reports whether the line with the given index was in braces.
 func (f *editedFile) isBraced(index int) bool {
 	return slices.ContainsFunc(f.braced, func(l Lines) bool { return l.start() <= index && index < l.end() })
+}
+
+// commonPrefix returns the number of lines with which both a and b begin.
+func commonPrefix(a, b []string) (count int) {
+	for count < min(len(a), len(b)) && a[count] == b[count] {
+		count++
+	}
+	return count
 }
 
 func pick[T any](all []T, indexes []int) []T {

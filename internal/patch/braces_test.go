@@ -17,7 +17,8 @@ import (
 // twoLayers returns a patch with two hooks at the line feed(hens). The minimal profile has only the hook "small".
 func twoLayers(small, large string) texts {
 	place := strings.NewReplacer("after", `after: "feed("`, "before", `before: "feed("`,
-		"replace", "at: \"feed(\"\n  replace: hens")
+		"replace", "at: \"feed(\"\n  replace: hens",
+		"end", `after: "corn)"`, "argument", "at: \"corn)\"\n  replace: corn", "lambda", `before: "peck("`)
 	return texts{
 		// The hook of the later layer comes first, so that the first hunk differs between the profiles.
 		barnAnchors: "file: " + barnFile + "\nanchors:\n- hunk: large\n  " + place.Replace(large) +
@@ -54,6 +55,7 @@ func codeOf(t *testing.T, sources, data texts, profile versions.Profile) string 
 // side of the conflict, or writes a resolution of their own.
 func TestHunksAtOneLineShareTheirBraces(t *testing.T) {
 	const branch = "    if (early)\n      feed(hens)\n"
+	const wrapped = "    if (early)\n      feed(hens,\n        corn)\n"
 	const small, large = "// OBSERVER PATCH: in both profiles\n", "// OBSERVER PATCH: in the full profile\n"
 	for name, test := range map[string]struct {
 		small, large, upstream string
@@ -80,6 +82,30 @@ func TestHunksAtOneLineShareTheirBraces(t *testing.T) {
 		"with a replacement in the minimal profile": {
 			small: "replace", large: "after", upstream: branch,
 			wantMinimal: "if (early) feed(small()) open()", wantFull: "{ feed(small()) large() } open()",
+		},
+		"around a statement of two lines": {
+			small: "end", large: "before", upstream: wrapped,
+			wantMinimal: "{ feed(hens, corn) small() } open()", wantFull: "{ large() feed(hens, corn) small() } open()",
+		},
+		"with a replacement in the statement's second line": {
+			small: "end", large: "argument", upstream: wrapped + "    else\n      rest()\n",
+			wantMinimal: "{ feed(hens, corn) small() } else", wantFull: "{ feed(hens, large()) small() } else",
+		},
+		"with a hunk inside the statement": {
+			small: "lambda", large: "before",
+			upstream:    "    if (early)\n      feed(hens) { hen =>\n        peck(hen)\n\n        rest()\n      }\n",
+			wantMinimal: "if (early) feed(hens) { hen => small() peck(hen) rest() } open()",
+			wantFull:    "{ large() feed(hens) { hen => small() peck(hen) rest() } } open()",
+		},
+		"the hunks are swapped": {
+			small: "after", large: "after", upstream: branch,
+			resolution: small + "{\n  feed(hens)\n  small()\n  " + large + "  large()\n}\n",
+			wantErr:    "reorder the anchors",
+		},
+		"half of the statement is deleted": {
+			small: "end", large: "end", upstream: wrapped,
+			resolution: large + "{\n  feed(hens,\n  large()\n  " + small + "  small()\n}\n",
+			wantErr:    "is missing",
 		},
 		"a comment of its own for the braces": {
 			small: "after", large: "after", upstream: branch,
@@ -154,4 +180,15 @@ func TestImportKeepsStandIns(t *testing.T) {
 	_, err := plan.Import(sources.fs(), tree.fs(), data.fs(), nil)
 
 	assert.ErrorContains(t, err, "stand-in of hook large")
+}
+
+func TestImportExplainsWhereBracesGo(t *testing.T) {
+	sources, data := barnWith("    if (early)\n      feed(hens)\n"), twoLayers("after", "after")
+	plan, _ := planFarm(t, sources, data, "4.4.0")
+	tree := barnWith("    if (early) {\n      feed(hens)\n      // OBSERVER PATCH: in the full profile\n      large()\n" +
+		"      // OBSERVER PATCH: in both profiles\n      small()\n    }\n")
+
+	_, err := plan.Import(sources.fs(), tree.fs(), data.fs(), nil)
+
+	assert.ErrorContains(t, err, "lines of their own")
 }

@@ -92,20 +92,19 @@ func (f File) since(previous File) File {
 	earlier := previous.Edits
 	grown := 0 // the net lines that the change adds above the current edit
 	for _, edit := range f.Edits {
-		if len(earlier) > 0 && earlier[0].isVersionOf(edit) {
-			old := earlier[0].NewLines
-			if old.of(before) == edit.NewLines.of(after) {
-				earlier = earlier[1:]
-				continue
-			}
-			// An edit with the same Pos but different text replaces a stand-in. Imports are the exception, because all imports
-			// of a file share one Pos.
-			if edit.Owner != anchor.ImportID {
-				edit.OldLines = old
-				earlier = earlier[1:]
-			}
+		if len(earlier) > 0 && edit.includes(earlier[0]) && earlier[0].NewLines.of(before) == edit.NewLines.of(after) {
+			earlier = earlier[1:]
+			continue
+		}
+		// An edit with the same Pos but different text replaces a stand-in. Imports are the exception, because all imports
+		// of a file share one Pos.
+		replaced := edit.OldLines.Count
+		for len(earlier) > 0 && edit.includes(earlier[0]) && edit.Owner != anchor.ImportID {
+			replaced += earlier[0].growth()
+			earlier = earlier[1:]
 		}
 
+		edit.OldLines.Count = replaced
 		edit.OldLines.First = edit.NewLines.First - grown
 		grown += edit.growth()
 		change.Edits = append(change.Edits, edit)
@@ -113,10 +112,11 @@ func (f File) since(previous File) File {
 	return change
 }
 
-// isVersionOf reports whether both edits come from the same anchor, or replace the same line. The latter happens if a
-// later layer adds a hunk within the same braces.
-func (e Edit) isVersionOf(other Edit) bool {
-	return e.Pos == other.Pos || e.OldLines.Count > 0 && e.OldLines == other.OldLines
+// includes reports whether both edits come from the same anchor, or other lies within the lines that e replaces. The
+// latter happens if a later layer adds braces around a statement, or adds a hunk within them.
+func (e Edit) includes(other Edit) bool {
+	overlaps := e.OldLines.start() < other.OldLines.end() && other.OldLines.start() < e.OldLines.end()
+	return e.Pos == other.Pos || overlaps
 }
 
 // of returns the text of the range, given all lines of the file.

@@ -62,8 +62,9 @@ func (p *Plan) markConflicts(f anchor.FileHooks, src []byte) (File, error) {
 		match := p.likelyMatch(src, hook, p.Mismatches[i], matches)
 		matches = append(matches, match)
 		labels[hook.Pos] = fmt.Sprintf("hunk %s does not apply (%s)", hook.Hunk, hook.Pos)
-		if match.Braces {
-			bracedLabels[match.Line()] = strings.TrimPrefix(bracedLabels[match.Line()]+"; "+labels[hook.Pos], "; ")
+		if match.Braces != nil {
+			line := match.Braces.Start
+			bracedLabels[line] = strings.TrimPrefix(bracedLabels[line]+"; "+labels[hook.Pos], "; ")
 		}
 	}
 

@@ -69,7 +69,8 @@ func Apply(src []byte, matches []anchor.Match) ([]byte, []Edit, error) {
 		}
 
 		if match, ok := replaces[i]; ok {
-			w.replace(i, lines[i], match)
+			w.replace(i, lines[i:match.End], match)
+			i = match.End - 1
 		} else {
 			w.out = append(w.out, lines[i])
 		}
@@ -121,12 +122,13 @@ func (w *writer) insert(gap int, match anchor.Match, atEnd bool) {
 	w.edits = append(w.edits, e)
 }
 
-func (w *writer) replace(i int, line string, match anchor.Match) {
+func (w *writer) replace(i int, lines []string, match anchor.Match) {
+	line := strings.Join(lines, "")
 	e := Edit{
 		Owner:    match.Hook,
 		Pos:      match.Pos,
 		HunkPos:  match.Source.HunkPos,
-		OldLines: Lines{First: i + 1, Count: 1},
+		OldLines: Lines{First: i + 1, Count: len(lines)},
 		NewLines: Lines{First: len(w.out) + 1},
 	}
 

@@ -255,6 +255,14 @@ func (im *importer) importFile(f *editedFile) error {
 		return nil // the hunks moved to another file, and only their imports remain
 	}
 
+	for _, b := range f.blocks {
+		known := b.hook
+		if known != nil && b.replaces && known.Place.Op != anchor.Replace && b.text() == known.PlaceIn(im.plan.Target).Body {
+			return b.errorf("hunk %s only adds code, but Kafka's line %q is missing here; restore that line",
+				known.Hunk, anchor.Excerpt(strings.TrimSpace(f.upstream[b.at])))
+		}
+	}
+
 	for _, statement := range f.imports {
 		name := strings.TrimSuffix(strings.TrimPrefix(statement, "import "), ";")
 		if err := im.editor.AddImport(f.path, name); err != nil {
@@ -286,11 +294,6 @@ func (im *importer) importBlock(b *block, above, below []*block) error {
 			return nil // do not overwrite an edit made at another location of the same hunk
 		}
 		return im.editor.PutHunk(file, hook)
-	}
-
-	if known != nil && b.replaces && known.Place.Op != anchor.Replace && b.text() == known.PlaceIn(im.plan.Target).Body {
-		return b.errorf("hunk %s only adds code, but Kafka's line %q is missing here; restore that line",
-			known.Hunk, anchor.Excerpt(strings.TrimSpace(b.file.upstream[b.at])))
 	}
 
 	place, err := im.derivePlace(b, hook, above, below)
@@ -549,7 +552,7 @@ func (im *importer) checkMinimal(catalog *anchor.Catalog, full Tree) error {
 		}
 		upstream := anchor.SplitLines(f.Before)
 		for _, e := range f.Edits {
-			line := bytes.TrimSpace([]byte(e.OldLines.of(upstream)))
+			line, _, _ := bytes.Cut(bytes.TrimSpace([]byte(e.OldLines.of(upstream))), []byte("\n"))
 			if len(line) > 0 && bytes.Count(minimal.After, line) > max(bytes.Count(f.Before, line), bytes.Count(f.After, line)) {
 				return fmt.Errorf("%s: the minimal profile would run %q twice; %s", f.Path, anchor.Excerpt(string(line)), advice)
 			}
@@ -571,7 +574,12 @@ func (f *editedFile) requireSame(applied *editedFile) error {
 	}
 
 	for i := range max(len(lines), len(applied.lines)) {
-		if want := lineAt(applied.lines, i); want != lineAt(lines, i) {
+		want, got := lineAt(applied.lines, i), lineAt(lines, i)
+		if want != got && isMark(want) && isMark(got) && slices.Contains(lines, want) {
+			return fmt.Errorf("%s:%d: expected %q; hunks at one place follow the order of their anchors, so import them "+
+				"in that order, and then reorder the anchors", f.path, f.numbers[i], anchor.Excerpt(want))
+		}
+		if want != got {
 			return fmt.Errorf("%s:%d: expected %q; a hunk must be indented at least as far as its comment, must be "+
 				"identical wherever it is used, and must not contain text that its 'older' rules replace",
 				f.path, f.numbers[i], anchor.Excerpt(want))

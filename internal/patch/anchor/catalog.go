@@ -63,7 +63,7 @@ type Place struct {
 	Anchor Lines
 	// Fragment is the text that a replacement changes; empty for the other operations.
 	Fragment string
-	// Braces allows adding braces, if the anchored line is the body of a branch or a loop that has none.
+	// Braces allows adding braces, if the anchored statement is the body of a branch or a loop that has none.
 	Braces bool
 	// Body is the code of the hunk, without a trailing newline.
 	Body string

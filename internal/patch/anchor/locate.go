@@ -26,14 +26,17 @@ type Match struct {
 	// Column is the offset in bytes of Fragment in line Start; replacements only.
 	Column   int
 	Fragment string
-	// Braces is set if the anchored line and the hunk need braces around them; see [Place.Braces].
-	Braces bool
+	// Braces is the statement that needs braces around itself and the hunk, or nil; see [Place.Braces].
+	Braces *Statement
 	// Place describes the anchor for messages, and Pos is [Hook.Pos].
 	Place string
 	Pos   string
 	// Source is the catalog entry, before substitutions for older Kafka versions.
 	Source Hook
 }
+
+// Statement gives the 1-based numbers of a statement's first and last line.
+type Statement struct{ Start, End int }
 
 // Line returns the 1-based line that the hunk precedes, follows or changes.
 func (m Match) Line() int {
@@ -127,8 +130,11 @@ func (s search) locate() (Match, *Mismatch) {
 	if !addsStatement(match) || s.allowsStatement(match) {
 		return match, nil
 	}
-	if line := match.Line() - 1; s.place.Braces && s.isBodyWithoutBraces(line) {
-		match.Braces, match.Indent = true, s.indent(line)
+	if body := s.bodyAt(match); s.place.Braces && body != (span{}) {
+		match.Braces = &Statement{Start: body.from + 1, End: body.to}
+		if match.Op != Replace {
+			match.Indent = s.indent(body.from)
+		}
 		return match, nil
 	}
 	mismatch := s.mismatch(NoBlock, s.place.Anchor.String(), match.Start-1)

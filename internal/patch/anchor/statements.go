@@ -162,10 +162,15 @@ func (f sourceFile) allowsStatement(match Match) bool {
 	return !isOneLineBody && (above.endsWithAnnotation() || !above.isUnfinished())
 }
 
-// IsBodyWithoutBraces reports whether a 1-based line of src is the whole body of a branch, a loop or a Scala method,
-// and has no braces around it.
-func IsBodyWithoutBraces(src []byte, line int) bool {
-	return newSourceFile("", src).isBodyWithoutBraces(line - 1)
+// BodyWithoutBraces returns the lines of the statement that begins at a 1-based line of src, if it is the whole body of
+// a branch, a loop or a Scala method, and braces can be put around it. Otherwise, it returns nil.
+func BodyWithoutBraces(src []byte, line int) []string {
+	f := newSourceFile("", src)
+	body := f.bodyFrom(line - 1)
+	if body == (span{}) {
+		return nil
+	}
+	return f.lines[body.from:body.to]
 }
 
 var (
@@ -173,14 +178,52 @@ var (
 	elseKeyword = regexp.MustCompile(`^else\b`)
 )
 
-func (f sourceFile) isBodyWithoutBraces(at int) bool {
-	above, line, below := f.codeAbove(at), f.code(span{from: at, to: at + 1}), f.codeFrom(at+1)
-	if len(above) == 0 || len(line) == 0 {
-		return false
+// bodyFrom returns the body without braces that begins at the line with the given index, or an empty span.
+func (f sourceFile) bodyFrom(from int) span {
+	above, first := f.codeAbove(from), f.code(span{from: from, to: from + 1})
+	if len(above) == 0 || len(first) == 0 || first.isDependent() {
+		return span{}
 	}
-	followsHeader := above.endsWithCondition() || bodyKeyword.MatchString(above[len(above)-1])
-	isContinued := line.opensBlock() || line.isUnfinished() || below.isDependent() && !elseKeyword.MatchString(below[0])
-	return followsHeader && !line.isDependent() && !isContinued
+	if !above.endsWithCondition() && !bodyKeyword.MatchString(above[len(above)-1]) {
+		return span{}
+	}
+
+	indent := f.indent(from)
+	for _, last := range f.indexes(span{from: from, to: len(f.lines)}, isNotBlank) {
+		// The statement will be indented further, which would change a literal of several lines.
+		if !strings.HasPrefix(f.lines[last], indent) || strings.Contains(f.lines[last], `"""`) {
+			break
+		}
+		body := span{from: from, to: last + 1}
+		if code := f.code(body); !code.opensBlock() && !code.isUnfinished() && !f.isContinued(body) {
+			return body
+		}
+	}
+	return span{}
+}
+
+// isContinued reports whether the next line of code is a part of the same statement. An else with less indentation
+// belongs to an enclosing branch.
+func (f sourceFile) isContinued(statement span) bool {
+	below := f.indexes(span{from: statement.to, to: len(f.lines)}, isCode)
+	if len(below) > 0 && elseKeyword.MatchString(f.trimmed[below[0]]) {
+		return strings.HasPrefix(f.lines[below[0]], f.indent(statement.from))
+	}
+	return f.codeFrom(statement.to).isDependent()
+}
+
+// bodyAt returns the body without braces to which match would add a statement, or an empty span.
+func (f sourceFile) bodyAt(match Match) span {
+	at := match.Line() - 1
+	if body := f.bodyFrom(at); match.Op == Before || match.Op == Replace && body != (span{}) {
+		return body
+	}
+	for from := at; from >= max(0, at-syntaxContext); from-- {
+		if body := f.bodyFrom(from); body.to == at+1 {
+			return body
+		}
+	}
+	return span{}
 }
 
 // Depth returns by how many the opening brackets in the code of src outnumber the closing ones.

@@ -89,3 +89,27 @@ func TestHunkThatFitsItsPlaceMatches(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) { assert.Empty(t, test.mismatches(t)) })
 	}
 }
+
+func TestBodyWithoutBraces(t *testing.T) {
+	// The statement begins in line 2. want is its number of lines, or 0 if braces cannot be added.
+	for name, test := range map[string]struct {
+		source string
+		want   int
+	}{
+		"one line":                     {"if (a)\n  feed()\nrest()", 1},
+		"wrapped arguments":            {"if (a)\n  feed(cow,\n    hay);\nrest();", 2},
+		"a chain":                      {"for (cow : cows)\n  cow\n    // slowly\n    .feed();\nrest();", 3},
+		"an assignment":                {"if (a)\n  hay =\n    cut();\nrest();", 2},
+		"above an else":                {"if (a)\n  feed()\nelse rest()", 1},
+		"a branch with its own else":   {"if (a)\n  if (b) feed()\n  else water()\nrest()", 2},
+		"a try":                        {"def f =\n  try feed()\n  finally rest()\n", 2},
+		"in a block":                   {"if (a) {\n  feed()\n}", 0},
+		"the file ends":                {"if (a)\n  feed(cow,\n", 0},
+		"a literal of several lines":   {"if (a)\n  feed(\"\"\"hay\n  and corn\"\"\")\n", 0},
+		"a line with less indentation": {"if (a)\n  feed(cow,\nhay)\n", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			assert.Len(t, anchor.BodyWithoutBraces([]byte(test.source), 2), test.want)
+		})
+	}
+}
