@@ -129,7 +129,7 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		add("generation", "4")
 	case selected:
 		add("generation", "5")
-		add("time.ms", fmt.Sprint(c.brokerTime().UnixMilli()))
+		add("time.ms", fmt.Sprint(c.brokerTime().Add(c.spec.ReportedClockAhead[b.id]).UnixMilli()))
 	}
 	isMinimal := slices.Contains(c.spec.Minimal, b.id)
 	profile := "full"

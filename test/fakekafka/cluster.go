@@ -70,6 +70,8 @@ type Spec struct {
 	WithoutHold []int32
 	// ClockAhead is how far the brokers' clocks are ahead of the caller's, for the expiry of a hold.
 	ClockAhead time.Duration
+	// ReportedClockAhead is added to the time that a broker reports, by broker ID.
+	ReportedClockAhead map[int32]time.Duration
 	// MarkerClockAhead is how far the clocks that stamp transaction markers are ahead of the coordinators'.
 	MarkerClockAhead time.Duration
 }

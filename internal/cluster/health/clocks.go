@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -82,4 +83,29 @@ func (c Clocks) Warnings() []string {
 			c.Ahead.Largest, textutil.Brokers(c.Ahead.Brokers)))
 	}
 	return warnings
+}
+
+// MaxBrokerSkew is how far the brokers' clocks may differ. To find the outcome of a transaction that has lost its
+// marker, a recovery compares the timestamps of its coordinator with those of its partitions' leaders.
+const MaxBrokerSkew = time.Second
+
+// BrokerClockWarnings returns a warning if the clocks of two brokers certainly differ by more than half of
+// [MaxBrokerSkew]. It knows only the brokers that have answered.
+func BrokerClockWarnings(s *kafka.Snapshot) []string {
+	brokers := s.BrokersWhere(func(b kafka.Broker) bool { return s.States[b.ID].ClockAhead.Known })
+	if len(brokers) == 0 {
+		return nil
+	}
+
+	atLeast := func(id int32) time.Duration { return s.States[id].ClockAhead.Value }
+	atMost := func(id int32) time.Duration { return atLeast(id) + s.States[id].RoundTrip }
+	ahead := slices.MaxFunc(brokers, func(a, b int32) int { return cmp.Compare(atLeast(a), atLeast(b)) })
+	behind := slices.MinFunc(brokers, func(a, b int32) int { return cmp.Compare(atMost(a), atMost(b)) })
+	skew := atLeast(ahead) - atMost(behind)
+	if skew <= MaxBrokerSkew/2 {
+		return nil
+	}
+	return []string{fmt.Sprintf("The clock of broker %d is about %s ahead of broker %d's. If clocks differ by more "+
+		"than %s, a failover can commit a transaction that its producer has not committed. Synchronize the clocks.",
+		ahead, skew.Round(100*time.Millisecond), behind, MaxBrokerSkew)}
 }

@@ -66,8 +66,10 @@ type BrokerState struct {
 	// ahead. Both are 0 unless observer.lease.ms is set.
 	MetadataAge   time.Duration
 	MetadataDelay time.Duration
-	// ClockAhead is how far the broker's clock is ahead of this machine's.
+	// ClockAhead is how far the broker's clock is ahead of this machine's, at least. It may be further ahead by up to
+	// RoundTrip, the duration of the request.
 	ClockAhead Value[time.Duration]
+	RoundTrip  time.Duration
 	// Leases holds the broker's reports for partitions with a [SettingLease]. It includes a partition only if it has no
 	// leader, or if a replica has not confirmed the lease.
 	Leases map[PartitionID]Lease
@@ -192,6 +194,7 @@ func (c *Client) brokerState(ctx context.Context, broker int32, moreKeys ...stri
 		}, moreKeys...),
 	}}}
 
+	began := time.Now()
 	resp, err := c.Ask(ctx, broker, req)
 	if err != nil {
 		return BrokerState{Problem: Reason(err, acl)}
@@ -209,7 +212,9 @@ func (c *Client) brokerState(ctx context.Context, broker int32, moreKeys ...stri
 			}
 		}
 	}
-	return parseState(entries)
+	state := parseState(entries)
+	state.RoundTrip = time.Since(began)
+	return state
 }
 
 // synonymKey is the key under which parseState finds the value that one source gives to a setting.

@@ -181,14 +181,17 @@ func TestAnAbortedTransactionIsNeverPublishedSilently(t *testing.T) {
 			c.outlastHold()
 			c.Start(east...)
 			_ = errors.Join(producer.Send(orders, 0, segment.Record{Value: "next"}), producer.Commit()) // may succeed or fail
-			resumed, _ := c.try(toWest(fenced))                                                         // may be done already
+			resumed, failure := c.try(toWest(fenced))                                                   // may be done already
 			visible, _, err := c.ReadCommitted(orders, 0)
 			require.NoError(c.t, err)
 			assert.Len(c.t, resumed.Published, lo.CountBy(recordsOf(visible), func(r segment.Record) bool {
 				return r.Value == aborted.Value
 			}), "killed after %d changes", n)
 			assert.Len(c.t, c.report().Published, len(resumed.Published))
-			reported += len(resumed.Published)
+			if len(resumed.Published) > 0 {
+				reported++
+				assert.Error(c.t, failure)
+			}
 		})
 	}
 	assert.Positive(t, reported)

@@ -1,11 +1,14 @@
 package recovery
 
 import (
+	"fmt"
+
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/recovery/group"
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/textutil"
 )
 
 // Event is a progress report that a failover or a salvage sends to [Operator.Notify]. This file defines the events
@@ -67,6 +70,17 @@ type TransactionsEnded struct {
 	Unfenced []string `json:"unfencedTransactionalIds,omitempty"`
 	// Left is set if work is left for a later run: transactions may still hang, or producers are not fenced yet.
 	Left bool `json:"-"`
+}
+
+// PublishedError returns an error if consumers can read records that were never committed.
+func (e TransactionsEnded) PublishedError() error {
+	if len(e.Published) == 0 {
+		return nil
+	}
+	first := e.Published[0]
+	return fmt.Errorf("consumers can read %s that should have been aborted, such as at offset %d of %s; have the "+
+		"application's owner check them", textutil.Count(len(e.Published), "transaction"), first.FirstOffset,
+		first.PartitionID)
 }
 
 // LeftOpen reports that the recovery is unfinished, and which work remains.

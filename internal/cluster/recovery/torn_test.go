@@ -130,6 +130,25 @@ func TestALaterTransactionIsNotTakenForACommittedOne(t *testing.T) {
 	}
 }
 
+// The coordinator's log ends with the decision to commit an earlier transaction. Its marker must not end the open one.
+func TestAPendingCommitPublishesNoLaterTransaction(t *testing.T) {
+	withFastProducers(t, func(c *sites, p fastProducer) {
+		prepared := c.LogEnd(fakekafka.TransactionsTopic, 0, 1) - 1
+		c.lagOn(fakekafka.TransactionsTopic)
+		p.commit(1)
+		p.begin("uncommitted")
+		c.killEast()
+		for _, broker := range []int32{3, 4} {
+			c.Truncate(fakekafka.TransactionsTopic, 0, broker, prepared)
+		}
+
+		result := c.run(toWest(fenced))
+
+		assert.Empty(c.t, c.visibleIn("uncommitted"))
+		assert.Len(c.t, result.MayBeTorn, 2)
+	})
+}
+
 func TestAnAbortWithOneSurvivingMarkerStaysInvisible(t *testing.T) {
 	withFastProducers(t, func(c *sites, p fastProducer) {
 		p.begin("aborted")

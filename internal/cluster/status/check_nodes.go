@@ -366,3 +366,10 @@ func checkClockAhead(f *facts) *Finding {
 	clocks := health.Clocks{Ahead: health.ClocksOf(f.snapshot).Ahead}
 	return ifExplained(&Finding{Nodes: clocks.Ahead.Brokers, Details: clocks.Warnings()})
 }
+
+func checkBrokerClocksDiffer(f *facts) *Finding {
+	if len(f.snapshot.MinimalBrokers()) > 0 { // that profile has no failover
+		return nil
+	}
+	return ifExplained(&Finding{Details: health.BrokerClockWarnings(f.snapshot)})
+}

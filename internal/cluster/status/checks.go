@@ -73,6 +73,7 @@ var checks = [][]check{
 		{"broker-state-unknown", Unknown, checkBrokerStateUnknown, otherRestarts},
 		{clockBehind, Note, checkClockBehind, brokerRestarts},
 		{clockAhead, Note, checkClockAhead, noRestart},
+		{"broker-clocks-differ", Note, checkBrokerClocksDiffer, noRestart},
 	},
 	outageStage: {
 		{belowMinISR, Failing, checkBelowMinISR, noRestart},

@@ -473,6 +473,8 @@ func (e *executor) finish(ctx context.Context, done Done, waitErr error) error {
 	unfenced := slices.Concat(e.result.Denied, e.result.Unfenced)
 	status := advice.Step{Kind: advice.Status}
 	switch {
+	case len(e.result.Published) > 0:
+		return e.result.PublishedError()
 	case failed > 0:
 		return fmt.Errorf("no leader was elected for %s; run the command again for details",
 			textutil.Count(failed, "partition"))

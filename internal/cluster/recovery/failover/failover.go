@@ -10,6 +10,7 @@ import (
 	"context"
 	"slices"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/recovery"
@@ -119,7 +120,8 @@ func run(
 	}
 
 	e := &executor{Run: r, plan: &p.plan, result: &result}
-	steps := operate.Plan{Question: proposal.question(), Risks: p.warnings.Risks}
+	risks := slices.Concat(p.warnings.Risks, health.BrokerClockWarnings(s))
+	steps := operate.Plan{Question: proposal.question(), Risks: risks}
 	steps.Script(stepNames, e.execute)
 	err = r.Approve(ctx, proposal, steps)
 	return result, err

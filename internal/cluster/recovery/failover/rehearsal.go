@@ -141,7 +141,7 @@ func Rehearse(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Re
 	topics := lo.Uniq(lo.Map(electable, func(p health.Partition, _ int) string { return p.Topic.Name }))
 	r.ApplicationsAtRisk = state.ApplicationsAtRisk(s, topics, recovery.ListGroups(ctx, client, s))
 
-	r.Tuning = slices.Concat(health.BufferWarnings(s), health.TimeoutWarnings(s))
+	r.Tuning = slices.Concat(health.BufferWarnings(s), health.TimeoutWarnings(s), health.BrokerClockWarnings(s))
 	r.Ready = len(r.Blockers()) == 0
 	return &r.Rehearsal, ctx.Err()
 }

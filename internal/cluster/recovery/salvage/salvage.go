@@ -143,7 +143,7 @@ func Run(
 		err = fmt.Errorf("nothing was exported, because this host cannot read the saved files of %s; run the command on "+
 			"the broker's host as the broker's user, or pass a copy of the files with --log-dir", textutil.Brokers(elsewhere))
 	}
-	return result, cmp.Or(err, result.unfinishedError(), s.sources.uncompared)
+	return result, cmp.Or(err, result.PublishedError(), result.unfinishedError(), s.sources.uncompared)
 }
 
 // steps returns the steps of a salvage. They export the lost records and repair the cluster.

@@ -30,16 +30,18 @@ type cluster struct {
 	truncatedAt map[string]int64
 }
 
+func newCluster(t *testing.T) *cluster {
+	fake := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}})
+	c := &cluster{Cluster: fake, t: t, client: kafka.NewClient(fake), truncatedAt: map[string]int64{}}
+	c.CreateTopic("orders", 1, []int32{1})
+	c.CreateTopic(txn.StateTopic, 1, []int32{2})
+	c.restartProducer()
+	return c
+}
+
 func run(t *testing.T, name string, test func(*cluster)) {
 	t.Run(name, func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) {
-			fake := fakekafka.New(fakekafka.Spec{Racks: []string{"a", "b"}})
-			c := &cluster{Cluster: fake, t: t, client: kafka.NewClient(fake), truncatedAt: map[string]int64{}}
-			c.CreateTopic("orders", 1, []int32{1})
-			c.CreateTopic(txn.StateTopic, 1, []int32{2})
-			c.restartProducer()
-			test(c)
-		})
+		synctest.Test(t, func(t *testing.T) { test(newCluster(t)) })
 	})
 }
 
@@ -113,9 +115,11 @@ func (c *cluster) end(open []txn.Open) (txn.Ended, error) {
 	return txn.End(c.t.Context(), c.client, c.search().Snapshot, open)
 }
 
-// visible returns what a read_committed consumer receives, and requires that nothing blocks it.
-func (c *cluster) visible() (values []string) {
-	records, blocked, err := c.ReadCommitted("orders", 0)
+func (c *cluster) visible() []string { return c.visibleIn("orders") }
+
+// visibleIn returns what a read_committed consumer receives, and requires that nothing blocks it.
+func (c *cluster) visibleIn(topic string) (values []string) {
+	records, blocked, err := c.ReadCommitted(topic, 0)
 	require.NoError(c.t, err)
 	require.False(c.t, blocked)
 

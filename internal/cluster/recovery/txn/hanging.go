@@ -246,7 +246,8 @@ func (s Search) isInterrupted(h *history, o Open) bool {
 
 // isLive reports whether the coordinator is going to end the transaction, or has ended it since the search found it.
 func (s Search) isLive(ctx context.Context, h *history, o Open) (bool, error) {
-	if h.willEnd(o.Transaction) {
+	// After a loss, the coordinator's last transaction may be an earlier one than the partition's.
+	if h.willEnd(o.Transaction) && (h.lostNothing || h.active.first.afterLoss) {
 		return true, nil
 	}
 	_, stillOpen, err := recheck(ctx, s.Client, o.broker, []Open{o})
@@ -294,7 +295,9 @@ func (s Search) readBeginning(ctx context.Context, h *history, t *Transaction) (
 	t.previous, err = s.readTrail(ctx, log, t.ProducerID, t.FirstOffset, func(previous trail) bool {
 		t.previous = previous
 		outcome := h.outcome(*t)
-		return outcome == Committed || outcome == Aborted || len(h.identify(*t)) == 1 || previous.hasWholeSeries()
+		isSettled := outcome == Committed || outcome == Aborted || len(h.identify(*t)) == 1
+		sharesEpoch := previous.markers[0].ProducerEpoch == t.ProducerEpoch && !h.hasOwnEpochs()
+		return !sharesEpoch || previous.hasWholeSeries() || isSettled && previous.hasLongSeries()
 	})
 	return err
 }

@@ -8,7 +8,6 @@ package txn
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"sync"
@@ -95,8 +94,9 @@ type attempt struct {
 	lostAbort, keptCommit bool
 	// ongoingAtLoss is set if the transaction was undecided at the offset from which the coordinator lost records.
 	ongoingAtLoss bool
-	// first is the attempt's oldest known record.
+	// first is the attempt's oldest known record, and last is the record that has completed it.
 	first origin
+	last  kafka.Value[origin]
 }
 
 // history is what is known about one producer ID.
@@ -107,8 +107,9 @@ type history struct {
 	lostNothing bool
 	// createdIn is the leader epoch of the coordinator's log in which the producer ID was handed out.
 	createdIn kafka.Value[int32]
-	// attempts is keyed by start time.
-	attempts map[int64]*attempt
+	// attempts is in no particular order. byStart maps a start time to the latest attempt that began then.
+	attempts []*attempt
+	byStart  map[int64]*attempt
 	// active is the transaction for which the coordinator will still write markers, or nil.
 	active *attempt
 	// epoch is the last producer epoch that the present coordinator has handed out.
@@ -132,7 +133,7 @@ type Ledger struct {
 func NewLedger(producers []int64) *Ledger {
 	l := &Ledger{producers: map[int64]*history{}}
 	for _, id := range producers {
-		l.producers[id] = &history{attempts: map[int64]*attempt{}, completeFrom: math.MaxInt}
+		l.producers[id] = &history{byStart: map[int64]*attempt{}, completeFrom: math.MaxInt}
 	}
 	return l
 }
@@ -254,11 +255,11 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 	// Compaction removes a producer's oldest records first. This record has survived, so all later epochs are complete.
 	h.completeFrom = min(h.completeFrom, int(epoch)+1)
 
-	a := h.attempts[state.StartTimestamp]
-	if a == nil {
+	a := h.byStart[state.StartTimestamp]
+	if a == nil || a.endedBefore(record) && state.State == kmsg.TransactionStateOngoing { // the clock was set back
 		a = &attempt{start: state.StartTimestamp, epoch: epoch, partitions: map[kafka.PartitionID]bool{}, outcome: Unknown}
 		a.first = record
-		h.attempts[a.start] = a
+		h.attempts, h.byStart[a.start] = append(h.attempts, a), a
 	}
 	a.epoch = min(a.epoch, epoch)
 	a.ownsEpoch = state.ClientTransactionVersion >= 2
@@ -274,6 +275,12 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 	if !record.lost && !complete {
 		h.active = a
 	}
+}
+
+// endedBefore reports whether the attempt was complete when the coordinator wrote a record. The records from after a
+// loss reuse the offsets of the lost ones.
+func (a *attempt) endedBefore(record origin) bool {
+	return a.last.Known && a.last.Value.offset < record.offset && !(a.last.Value.afterLoss && record.lost)
 }
 
 // decide updates the attempt's outcome from a coordinator record, and reports whether all markers have been written.
@@ -298,7 +305,7 @@ func (a *attempt) decide(state kmsg.TransactionState, record origin) (complete b
 	}
 	complete = state == kmsg.TransactionStateCompleteCommit || state == kmsg.TransactionStateCompleteAbort
 	if complete {
-		a.completed = max(a.completed, record.time)
+		a.completed, a.last = max(a.completed, record.time), kafka.Known(record)
 	}
 	return complete
 }
@@ -355,9 +362,9 @@ func (h *history) willEnd(t Transaction) bool {
 	return h != nil && h.active != nil && h.active.matches(t)
 }
 
-// isActive reports whether the coordinator is going to end t, and t matches no other recorded attempt.
+// isActive reports whether the coordinator is going to end t, and t cannot be any other transaction.
 func (h *history) isActive(t Transaction) bool {
-	return h.willEnd(t) && len(lo.Without(h.identify(t), h.active, nil)) == 0
+	return h.willEnd(t) && slices.Equal(h.identify(t), []*attempt{h.active})
 }
 
 // identify returns every attempt that could be t. The result is never empty. A nil element means that t could be an
@@ -388,52 +395,38 @@ func (h *history) identify(t Transaction) []*attempt {
 		return unrecorded
 	}
 
-	possible := successors(t.previous, candidates, complete)
+	var possible []*attempt
+	for _, i := range h.writers(t.previous, candidates) {
+		if i+1 < len(candidates) {
+			possible = append(possible, candidates[i+1])
+		} else if !h.lostNothing {
+			possible = append(possible, nil)
+		}
+	}
 	if !complete && candidates[0].mayFollow(marker) { // the marker's attempt may have been compacted away
 		possible = append(possible, candidates[0])
 	}
 
-	mayBeCompacted := !complete && slices.MinFunc(lo.Values(h.attempts), inLogOrder).mayFollow(marker)
+	mayBeCompacted := !complete && slices.MinFunc(h.attempts, inLogOrder).mayFollow(marker)
 	if mayBeCompacted || len(possible) == 0 {
-		return append(possible, nil)
+		possible = append(possible, nil)
 	}
-	return possible
+	return lo.Uniq(possible)
 }
 
 // attemptsOn returns the attempts of a producer epoch that include a partition, in order.
 func (h *history) attemptsOn(id kafka.PartitionID, epoch int16) []*attempt {
-	all := slices.SortedFunc(maps.Values(h.attempts), inLogOrder)
+	all := slices.SortedFunc(slices.Values(h.attempts), inLogOrder)
 	return lo.Filter(all, func(a *attempt, _ int) bool { return a.epoch == epoch && a.partitions[id] })
+}
+
+// hasOwnEpochs reports whether each transaction of the producer has its own epoch.
+func (h *history) hasOwnEpochs() bool {
+	return len(h.attempts) > 0 && h.attempts[len(h.attempts)-1].ownsEpoch
 }
 
 // isCompleteFor reports whether compaction has removed no attempt of a producer epoch.
 func (h *history) isCompleteFor(epoch int16) bool { return h.completeFrom <= int(epoch) }
-
-// successors finds each attempt that may have written the newest marker, and returns the attempts that directly follow
-// them. A nil element represents an attempt that the coordinator may have lost.
-func successors(previous trail, attempts []*attempt, isComplete bool) (next []*attempt) {
-	marker := previous.markers[0]
-	writers := previous.writers(attempts, isComplete)
-	if !slices.ContainsFunc(attempts, func(a *attempt) bool { return a.mayHaveWritten(marker) }) {
-		// No attempt matches the marker, so assume that this tool wrote it in an earlier recovery. The marker can then
-		// belong to any attempt that started before it.
-		for i, a := range attempts {
-			if a.start <= marker.Time+maxSkewMs {
-				writers = append(writers, i)
-			}
-		}
-	}
-
-	for _, i := range writers {
-		switch {
-		case i >= len(attempts)-1:
-			next = append(next, nil)
-		case attempts[i+1].mayFollow(marker):
-			next = append(next, attempts[i+1])
-		}
-	}
-	return lo.Uniq(next)
-}
 
 // inLogOrder orders attempts by their position in the coordinator's log. Timestamps are unreliable, because a clock can
 // be set back, and each coordinator has its own clock.

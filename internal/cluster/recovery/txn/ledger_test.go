@@ -134,7 +134,7 @@ func TestOutcome(t *testing.T) {
 			name: "an earlier recovery wrote the previous marker, long after the decision",
 			log:  [][]record{ended(100, Committed), ended(200, Aborted), ended(90_000, Committed)},
 			open: after(60_000, Committed),
-			want: Committed,
+			want: Unknown,
 		},
 		{name: "compaction may have removed the transaction", log: mixed, compacted: true, open: first, want: Unknown},
 		{
@@ -234,10 +234,11 @@ func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 			want: Unknown,
 		},
 		{
-			name: "the coordinator has lost the third transaction, and the leader's clock is 100 ms behind",
-			log:  [][]record{ended(100, Committed), ended(200, Committed)},
-			open: after(160, Committed),
-			want: Unknown,
+			name:        "the coordinator has lost the third transaction, and the leader's clock is 100 ms behind",
+			log:         [][]record{ended(100, Committed), ended(200, Committed)},
+			truncatedAt: 6,
+			open:        after(160, Committed),
+			want:        Unknown,
 		},
 		{
 			name: "all candidate transactions were committed",
@@ -267,6 +268,12 @@ func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 		{
 			name: "the coordinator's clock was set back after the first transaction",
 			log:  [][]record{initialized, ended(500, Aborted), ended(100, Committed)},
+			open: Transaction{FirstOfEpoch: true},
+			want: Aborted,
+		},
+		{
+			name: "the coordinator's clock was set back to the start of an aborted transaction",
+			log:  [][]record{initialized, ended(100, Aborted), ended(100, Committed)},
 			open: Transaction{FirstOfEpoch: true},
 			want: Aborted,
 		},

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
@@ -21,13 +23,18 @@ import (
 //
 //  1. Each attempt writes one marker to the partition, after its decision and before its completion.
 //  2. So the time between two markers must fit the time between their attempts. A duration is the same on both clocks.
-//  3. No producer keeps an exact rhythm. A few markers are usually enough to leave only one way to pair the series.
+//  3. Few producers keep an exact rhythm. Some markers are usually enough to leave only one way to pair the series.
 //  4. If both series reach back to the start of the producer epoch, counting them gives the answer too.
+//
+// A pairing that is wrongly ruled out can publish a transaction, while one that is wrongly kept can only abort it.
 
 const (
-	// maxSkewMs is how far the clocks of a coordinator and of a partition's leader may differ.
-	maxSkewMs = 1000
-	// comparedMs limits the markers whose times are compared, because a clock may have been set in the meantime.
+	maxSkewMs = int64(health.MaxBrokerSkew / time.Millisecond)
+	// A pairing that needs a difference of up to toleratedSkewMs is kept too, if the markers speak for it. That takes
+	// more than one marker, and surviving attempts must account for half of them, or for half of longSeries.
+	toleratedSkewMs = 10_000
+	longSeries      = 32
+	// comparedMs limits the markers whose times are compared. One of the clocks may have been set once in that time.
 	comparedMs = 60_000
 
 	// A log is read backwards, in windows that grow from firstWindow to lastWindow offsets, for at most maxSearched
@@ -104,6 +111,13 @@ func (t trail) series() []Marker {
 // hasWholeSeries reports whether reading further would not make the series longer.
 func (t trail) hasWholeSeries() bool { return len(t.series()) < len(t.markers) }
 
+// hasLongSeries reports whether enough markers have been read to notice clocks that differ by more than maxSkewMs.
+func (t trail) hasLongSeries() bool {
+	series := t.series()
+	n := len(series)
+	return n >= longSeries || series[0].Time-series[n-1].Time > toleratedSkewMs
+}
+
 // beginsEpoch reports whether the series, which must not be empty, has all markers of its producer epoch.
 func (t trail) beginsEpoch() bool {
 	n := len(t.series())
@@ -166,74 +180,105 @@ func (s Search) readTrail(
 }
 
 // writers returns the index of each attempt that may have written the newest marker of the trail. An index beyond the
-// end stands for an attempt that the coordinator has lost. isComplete says whether the attempts, which must not be
-// empty, begin with the first one of the producer epoch.
-func (t trail) writers(attempts []*attempt, isComplete bool) (indexes []int) {
-	series := t.series()
+// end stands for an attempt that the coordinator has lost. The attempts are those of one producer epoch on the trail's
+// partition, and must not be empty.
+func (h *history) writers(t trail, attempts []*attempt) (indexes []int) {
+	series, isComplete := t.series(), h.isCompleteFor(attempts[0].epoch)
+	fits := func(attempts []*attempt, lost int) bool {
+		lacksAttempts := isComplete && len(attempts)+lost < len(series)
+		return !lacksAttempts && mayHaveWritten(attempts, series, lost)
+	}
 	for i := range attempts {
-		if mayHaveWrittenSeries(attempts[:i+1], series) {
+		if fits(attempts[:i+1], 0) {
 			indexes = append(indexes, i)
 		}
 	}
 
 	// The newest markers may come from attempts that followed the last one that has survived.
-	if survivors := lo.Reject(attempts, func(a *attempt, _ int) bool { return a.first.afterLoss }); len(survivors) > 0 {
-		last := survivors[len(survivors)-1]
-		for lost := 1; lost <= len(series) && !last.endsAfter(series[lost-1]); lost++ {
-			if mayHaveWrittenSeries(survivors, series[lost:]) {
-				indexes = append(indexes, len(attempts)-1+lost)
-			}
+	survivors := lo.Reject(attempts, func(a *attempt, _ int) bool { return a.first.afterLoss })
+	for lost := 1; lost <= len(series) && len(survivors) > 0 && !h.lostNothing; lost++ {
+		if fits(survivors, lost) {
+			indexes = append(indexes, len(attempts)-1+lost)
 		}
 	}
 
-	if counted := len(series) - 1; isComplete && t.beginsEpoch() && slices.Contains(indexes, counted) {
+	counted := len(series) - 1
+	switch {
+	case !isComplete || !t.beginsEpoch():
+		return indexes
+	case slices.Contains(indexes, counted):
 		return []int{counted}
 	}
-	return indexes
+	return append(indexes, counted) // the times contradict the count, and either may be wrong
 }
 
-// mayHaveWrittenSeries reports whether the last attempt may have written the newest marker, the attempt before it the
-// next marker, and so on.
-func mayHaveWrittenSeries(attempts []*attempt, series []Marker) bool {
+// mayHaveWritten reports whether the last attempt may have written series[lost], the attempt before it the next marker,
+// and so on. The markers before series[lost] are supposed to come from later attempts.
+func mayHaveWritten(attempts []*attempt, series []Marker, lost int) bool {
+	last := attempts[len(attempts)-1]
+	var skew int64 // the least difference between the clocks that this pairing needs
+	if lost > 0 {
+		skew = last.earliestMarker() - series[lost-1].Time
+	}
+	if lost < len(series) {
+		least, most := last.clockDifference(series[lost])
+		skew = max(skew, least, -most)
+	}
+	if skew > toleratedSkewMs {
+		return false
+	}
+
+	hasEvidence := len(series) > 1 && len(series)-lost >= min(len(series), longSeries)/2
+	return (skew <= maxSkewMs || hasEvidence) && haveSameRhythm(attempts, series[lost:])
+}
+
+// haveSameRhythm pairs the last attempt with the first marker, and so on. It reports whether all pairs agree in their
+// outcomes, and in the difference between the clocks. That difference may jump once.
+func haveSameRhythm(attempts []*attempt, series []Marker) bool {
+	const unbounded = math.MaxInt32
+	least, most := float64(-unbounded), float64(unbounded)
+	hasJumped := false
 	for n, m := range series[:min(len(series), len(attempts))] {
-		i := len(attempts) - 1 - n
-		switch {
-		case series[0].Time-m.Time > comparedMs:
-			return true
-		case !attempts[i].mayHaveWritten(m):
-			return false
-		case n > 0 && !mayBeApart(attempts[i], attempts[i+1], series[n-1].Time-m.Time):
+		a := attempts[len(attempts)-1-n]
+		if series[0].Time-m.Time > comparedMs {
+			break
+		}
+		if a.contradicts(m) {
 			return false
 		}
+
+		// Timestamps are rounded, and NTP changes the speed of each clock by up to 0.05 %.
+		drift := math.Abs(float64(series[max(0, n-1)].Time-m.Time)) / 1000
+		from, to := a.clockDifference(m)
+		least, most = max(least-drift, float64(from-1)), min(most+drift, float64(to+1))
+		if least <= most {
+			continue
+		}
+		if hasJumped {
+			return false
+		}
+		least, most, hasJumped = -unbounded, unbounded, true
 	}
 	return true
 }
 
-// mayBeApart reports whether the given number of milliseconds can lie between the markers of two attempts.
-func mayBeApart(earlier, later *attempt, ms int64) bool {
-	tolerance := 2 + ms/1000 // timestamps are rounded, and NTP changes the speed of each clock by up to 0.05 %
-	isTooShort := earlier.completed != 0 && ms+tolerance < later.earliestMarker()-earlier.completed
-	isTooLong := later.completed != 0 && ms-tolerance > later.completed-earlier.earliestMarker()
-	return !isTooShort && !isTooLong
+// clockDifference returns the bounds of how far the leader's clock is ahead of the coordinator's, in milliseconds, if
+// the attempt has written the marker.
+func (a *attempt) clockDifference(m Marker) (least, most int64) {
+	return m.Time - cmp.Or(a.completed, math.MaxInt64/2), m.Time - a.earliestMarker()
 }
 
 // earliestMarker returns the time before which the attempt has written no marker.
 func (a *attempt) earliestMarker() int64 { return cmp.Or(a.decided, a.start) }
 
-// endsAfter reports whether the attempt has certainly written its markers after the given one.
-func (a *attempt) endsAfter(marker Marker) bool {
-	lost := a.first.epochAtLoss
-	isFromLostCoordinator := a.first.afterLoss && lost.Known && marker.CoordinatorEpoch <= lost.Value
-	return isFromLostCoordinator || a.earliestMarker() > marker.Time+maxSkewMs
-}
-
 // mayFollow reports whether the attempt can have begun after a marker.
 func (a *attempt) mayFollow(marker Marker) bool { return a.start >= marker.Time-maxSkewMs }
 
-func (a *attempt) mayHaveWritten(marker Marker) bool {
-	endedOtherwise := a.decided != 0 && (a.outcome == Committed) != marker.Committed
-	isEarlier := a.completed != 0 && a.completed < marker.Time-maxSkewMs
-	return !endedOtherwise && !isEarlier && !a.endsAfter(marker)
+// contradicts reports whether the attempt cannot have written the marker, whatever the clocks say.
+func (a *attempt) contradicts(m Marker) bool {
+	lost := a.first.epochAtLoss
+	isFromLostCoordinator := a.first.afterLoss && lost.Known && m.CoordinatorEpoch <= lost.Value
+	return isFromLostCoordinator || a.decided != 0 && (a.outcome == Committed) != m.Committed
 }
 
 // hasCommitted reports whether a partition's newest markers include a commit by the producer's last known attempt.
@@ -247,7 +292,7 @@ func (h *history) hasCommitted(a *attempt, id kafka.PartitionID, t trail) bool {
 	}
 
 	attempts, series := h.attemptsOn(id, a.epoch), t.series()
-	writers := t.writers(attempts, h.isCompleteFor(a.epoch))
+	writers := h.writers(t, attempts)
 	return len(writers) > 0 && lo.EveryBy(writers, func(i int) bool {
 		own := i - slices.Index(attempts, a)
 		return own >= 0 && own < len(series) && isCommit(series[own])
@@ -315,7 +360,7 @@ func (s Search) hasCommitMarker(ctx context.Context, h *history, id kafka.Partit
 		if a.ownsEpoch {
 			return t.markers[len(t.markers)-1].ProducerEpoch <= a.epoch+1
 		}
-		return t.hasWholeSeries() || len(t.writers(h.attemptsOn(id, a.epoch), h.isCompleteFor(a.epoch))) <= 1
+		return t.hasWholeSeries() || t.hasLongSeries() && len(h.writers(t, h.attemptsOn(id, a.epoch))) <= 1
 	})
 	return err == nil && h.hasCommitted(a, id, t), err
 }
