@@ -296,7 +296,7 @@ func (s *recoveryScreen) printGroupsPreview(p failover.GroupsPreview) {
 	case s.dryRun:
 		s.printOffsets("These groups rejoin if they are running. Unless they commit again, they resume from", p.Offsets)
 	}
-	if retained := describeRetained(p.Offsets); retained != "" {
+	if retained := describeRetained(group.Replayed(p.Offsets)); retained != "" {
 		s.printf("These %s: %s.", retainedRisk, retained)
 	}
 	if len(p.MaySkip) > 0 {
@@ -309,13 +309,10 @@ const retainedRisk = "groups start at the beginning of partitions in which they 
 	"records even with auto.offset.reset=latest"
 
 // describeRetained lists the groups that receive old records, with the numbers of records. It returns "" for none.
-func describeRetained(changes []group.Change) string {
-	var groups []string
-	for _, own := range lo.PartitionBy(changes, func(c group.Change) string { return c.Group }) {
-		if records := lo.SumBy(own, func(c group.Change) int64 { return c.Retained }); records > 0 {
-			groups = append(groups, fmt.Sprintf("%s (%s)", own[0].Group, textutil.Count(records, "record")))
-		}
-	}
+func describeRetained(records map[string]int64) string {
+	groups := lo.Map(slices.Sorted(maps.Keys(records)), func(name string, _ int) string {
+		return fmt.Sprintf("%s (%s)", name, textutil.Count(records[name], "record"))
+	})
 	return textutil.Sanitize(strings.Join(groups, ", "))
 }
 
@@ -393,7 +390,7 @@ func (s *recoveryScreen) printGroups(r recovery.GroupsRepaired) {
 	if len(r.Changes)+r.Members+r.Unavailable > 0 {
 		s.printStep(r.IsComplete() && !s.unheld && len(group.MaySkip(r.Groups)) == 0, "groups", "%s", text)
 	}
-	if retained := describeRetained(r.Changes); retained != "" {
+	if retained := describeRetained(group.Replayed(r.Changes)); retained != "" {
 		s.printStep(false, "groups", "these %s: %s", retainedRisk, retained)
 	}
 
@@ -442,7 +439,8 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 	}
 
 	if len(e.Fenced) > 0 {
-		s.printStep(!s.unheld, "producers", "fenced, and must restart: %s", textutil.Sanitize(s.join(e.Fenced)))
+		s.printStep(!s.unheld, "producers", "fenced, and must restart from their groups' committed offsets: %s",
+			textutil.Sanitize(s.join(e.Fenced)))
 	}
 	if len(e.Unfenced) > 0 {
 		s.printStep(false, "producers", "restart %s, or they may commit the wrong records: their coordinators cannot "+

@@ -137,6 +137,7 @@ func summarizeReport(r *state.Report, verbose bool) []string {
 	add(r.HoldExpired, "The failover's hold expired before the repairs were finished, so "+unheldRisks+".")
 	add(len(r.SkippedGroups) > 0, "These groups were not rewound (--skip-group), and may have skipped the new records "+
 		"at the lost offsets: %s.", joinNames(r.SkippedGroups, verbose))
+	add(len(r.Replayed) > 0, "These %s: %s.", retainedRisk, describeRetained(r.Replayed))
 	add(len(r.InDoubt) > 0, "The outcome of %s is in doubt.", textutil.Count(txn.Count(r.InDoubt), "transaction"))
 	add(len(r.Published) > 0, "Consumers can read %s that should have been aborted.",
 		textutil.Count(len(r.Published), "transaction"))

@@ -49,6 +49,7 @@ func (r *Run) Rewind(ctx context.Context, repair group.Repair, groups []group.Gr
 
 	r.NoticeExpiry()
 	r.Store.Findings.SkippedGroups = lo.Union(r.Store.Findings.SkippedGroups, r.SkipGroups)
+	r.Store.Findings.Replayed = lo.Assign(r.Store.Findings.Replayed, group.Replayed(outcome.Changes))
 	r.result.Groups = append(r.result.Groups, outcome.Changes...)
 	r.result.FailedGroups = lo.Assign(r.result.FailedGroups, outcome.Failed)
 	r.Operator.Notify(outcome)

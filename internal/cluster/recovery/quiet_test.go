@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/recovery"
 	"observer-patch/internal/cluster/recovery/failover"
 	"observer-patch/internal/cluster/recovery/group"
@@ -54,6 +55,7 @@ func TestAGroupSkipsNothingWhereItHasNoCommit(t *testing.T) {
 				assert.Subset(c.t, recordsOf(consumer.Poll()), written)
 				assert.Empty(c.t, result.UnprotectedGroups)
 				assert.EqualValues(c.t, 3, retained(result.Groups))
+				assert.Equal(c.t, map[string]int64{"billing": 3}, c.report().Replayed)
 				for _, event := range c.events {
 					if proposal, isProposal := event.(failover.Proposal); isProposal {
 						assert.EqualValues(c.t, 3, retained(proposal.Groups.Offsets))
@@ -73,5 +75,24 @@ func TestAGroupWithoutAnyCommitIsOnlyNamed(t *testing.T) {
 		assert.Equal(c.t, []string{"billing"}, c.run(toWest(dryRun)).UnprotectedGroups)
 		assert.Equal(c.t, []string{"billing"}, c.run(toWest(fenced)).UnprotectedGroups)
 		assert.EqualValues(c.t, -1, c.CommittedOffset("billing", "quiet", 0))
+	})
+}
+
+func TestATopicThatARunningGroupHasLeftGetsNoCommit(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic("former", 2, []int32{1, 2, 3, 4})
+		c.Write("former", 5)
+		require.NoError(c.t, c.CommitOffset("billing", "former", 0, 5, -1))
+		c.NewConsumer(fakekafka.ConsumerSpec{Group: "billing", Topics: []string{orders}}).Poll()
+		c.killEast()
+
+		dryRun := failover.Options{Options: recovery.Options{DryRun: true}, Fenced: true}
+		for _, change := range c.run(toWest(dryRun)).Groups {
+			assert.NotEqual(c.t, kafka.PartitionID{Topic: "former", Partition: 1}, change.PartitionID)
+		}
+		c.run(toWest(fenced))
+
+		assert.EqualValues(c.t, -1, c.CommittedOffset("billing", "former", 1))
+		assert.EqualValues(c.t, 0, c.CommittedOffset("billing", orders, 0))
 	})
 }

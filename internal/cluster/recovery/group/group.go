@@ -67,6 +67,17 @@ type Change struct {
 	metadata string
 }
 
+// Replayed sums up [Change.Retained] by group. It omits the groups that receive no old records.
+func Replayed(changes []Change) map[string]int64 {
+	replayed := map[string]int64{}
+	for _, c := range changes {
+		if c.Retained > 0 {
+			replayed[c.Group] += c.Retained
+		}
+	}
+	return replayed
+}
+
 // Group is a consumer group that a [Repair] has examined.
 type Group struct {
 	Name string
@@ -314,8 +325,8 @@ func (r Repair) decide(g *Group, members []Member, commits Commits) {
 	slices.SortFunc(g.Changes, func(a, b Change) int { return a.Compare(b.Key) })
 }
 
-// addFirstCommits implements [Repair.Start]. A group reads the topics of its members, and those in which it has
-// commits. One without any commit may not want any, and is left alone.
+// addFirstCommits implements [Repair.Start]. A group reads the topics of its members. If those are unknown, it is
+// taken to read the topics in which it has commits. A group without any commit may not want any, and is left alone.
 func (r Repair) addFirstCommits(g *Group, members []Member, commits Commits) {
 	if !g.Subscribed {
 		g.MaySkip = len(g.Affected) > 0
@@ -323,10 +334,10 @@ func (r Repair) addFirstCommits(g *Group, members []Member, commits Commits) {
 	}
 
 	topics := lo.FlatMap(members, func(m Member, _ int) []string { return m.topics })
-	for key := range commits {
-		topics = append(topics, key.Topic)
+	g.MaySkip = len(topics) == 0 && (len(members) > 0 || len(commits) == 0)
+	if len(topics) == 0 {
+		topics = lo.Map(lo.Keys(commits), func(key Key, _ int) string { return key.Topic })
 	}
-	g.MaySkip = len(topics) == 0 || slices.ContainsFunc(members, func(m Member) bool { return len(m.topics) == 0 })
 
 	for _, topic := range lo.Uniq(topics) {
 		for _, p := range lo.FromPtr(r.s.Topic(topic)).Partitions {

@@ -21,6 +21,7 @@ import (
 const (
 	classicGroupKey   = 2  // GroupMetadataKey
 	consumerMemberKey = 5  // ConsumerGroupMemberMetadataKey (KIP-848)
+	assignmentKey     = 7  // ConsumerGroupTargetAssignmentMemberKey (KIP-848)
 	streamsGroupKey   = 17 // StreamsGroupMetadataKey (KIP-1071)
 )
 
@@ -31,7 +32,7 @@ func (r Repair) Preview(ctx context.Context, search txn.Search, except []string)
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(parallelism)
 	for i, id := range r.Partitions() {
-		logs[i] = loggedGroups{commits: Commits{}, members: map[string]map[string][]string{}}
+		logs[i] = loggedGroups{commits: Commits{}, members: map[string]map[string]loggedMember{}}
 		if search.Source(id) != kafka.None {
 			all.Go(func() error { return search.Read(ctx, id, 0, logs[i].add) })
 		}
@@ -46,7 +47,11 @@ func (r Repair) Preview(ctx context.Context, search txn.Search, except []string)
 		for _, name := range lo.Without(lo.Union(lo.Keys(keys), lo.Keys(log.members)), except...) {
 			g := Group{Name: name, Subscribed: lo.HasKey(log.members, name)}
 			var members []Member
-			for _, topics := range log.members[name] {
+			for _, m := range log.members[name] {
+				topics := m.subscribed
+				for _, id := range m.assigned {
+					topics = append(topics, r.topicName("", id))
+				}
 				members = append(members, Member{topics: topics})
 			}
 			commits := make(map[Key]Commit, len(keys[name]))
@@ -63,8 +68,14 @@ func (r Repair) Preview(ctx context.Context, search txn.Search, except []string)
 // loggedGroups is the content of one partition of [OffsetsTopic].
 type loggedGroups struct {
 	commits Commits
-	// members has an entry for each group that has ever had consumers. It maps their member IDs to their subscriptions.
-	members map[string]map[string][]string
+	// members has an entry for each group that has ever had consumers. The second key is the member ID.
+	members map[string]map[string]loggedMember
+}
+
+type loggedMember struct {
+	subscribed []string
+	// assigned holds topic IDs. With KIP-848, they are all that shows which topics a pattern has matched.
+	assigned [][16]byte
 }
 
 func (l loggedGroups) add(b recordbatch.Batch) error {
@@ -91,28 +102,29 @@ func (l loggedGroups) add(b recordbatch.Batch) error {
 }
 
 func (l loggedGroups) addMembers(version uint16, key *kbin.Reader, value []byte) error {
-	if !slices.Contains([]uint16{classicGroupKey, consumerMemberKey, streamsGroupKey}, version) {
+	if !slices.Contains([]uint16{classicGroupKey, consumerMemberKey, assignmentKey, streamsGroupKey}, version) {
 		return nil
 	}
 
 	group := key.String()
 	members := l.members[group]
 	if members == nil {
-		members = map[string][]string{}
+		members = map[string]loggedMember{}
 	}
 	switch {
-	case version == consumerMemberKey && value == nil:
+	case (version == consumerMemberKey || version == assignmentKey) && value == nil: // a member's records end together
 		delete(members, key.String())
 		return key.Complete()
 	case value == nil:
 		delete(l.members, group)
 		return nil
-	case version == consumerMemberKey:
-		topics, err := readSubscribedTopics(value)
+	case version == consumerMemberKey || version == assignmentKey:
+		id := key.String()
+		m, err := members[id].with(version, value)
 		if err != nil {
 			return err
 		}
-		members[key.String()] = topics
+		members[id] = m
 	case version == classicGroupKey:
 		var stored kmsg.GroupMetadataValue
 		if err := stored.ReadFrom(value); err != nil || stored.ProtocolType != "consumer" {
@@ -120,22 +132,34 @@ func (l loggedGroups) addMembers(version uint16, key *kbin.Reader, value []byte)
 		}
 		clear(members)
 		for _, m := range stored.Members {
-			members[m.MemberID] = subscribedTopics(m.Subscription)
+			members[m.MemberID] = loggedMember{subscribed: subscribedTopics(m.Subscription)}
 		}
 	}
 	l.members[group] = members
 	return key.Complete()
 }
 
-// readSubscribedTopics decodes the beginning of a ConsumerGroupMemberMetadataValue, for which kmsg has no type.
-func readSubscribedTopics(value []byte) (topics []string, err error) {
-	r := kbin.Reader{Src: value}
+// with applies a ConsumerGroupMemberMetadataValue or a ConsumerGroupTargetAssignmentMemberValue. kmsg has no types for
+// them.
+func (m loggedMember) with(keyVersion uint16, value []byte) (loggedMember, error) {
+	r := &kbin.Reader{Src: value}
 	r.Int16() // the version
+	if keyVersion == assignmentKey {
+		m.assigned = nil
+		for range r.CompactArrayLen() {
+			m.assigned = append(m.assigned, r.Uuid())
+			r.Span(4 * max(0, int(r.CompactArrayLen()))) // the partitions
+			kmsg.SkipTags(r)
+		}
+		return m, r.Complete()
+	}
+
 	for range []string{"InstanceId", "RackId", "ClientId", "ClientHost"} {
 		r.CompactNullableString()
 	}
+	m.subscribed = nil
 	for range r.CompactArrayLen() {
-		topics = append(topics, r.CompactString())
+		m.subscribed = append(m.subscribed, r.CompactString())
 	}
-	return topics, r.Complete()
+	return m, r.Complete()
 }

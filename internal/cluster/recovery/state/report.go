@@ -32,6 +32,8 @@ type Findings struct {
 	HoldExpired bool `json:"holdExpired,omitempty"`
 	// SkippedGroups lists the groups that the operator has exempted from a rewind.
 	SkippedGroups []string `json:"skippedGroups,omitempty"`
+	// Replayed maps groups to the number of old records that they receive in partitions in which they had no commit.
+	Replayed map[string]int64 `json:"replayedRecords,omitempty"`
 	// InDoubt lists the transactions that may have been aborted although their producers had committed them.
 	InDoubt []txn.Transaction `json:"inDoubt,omitempty"`
 	// Published lists the transactions that became visible although they should have been aborted.

@@ -10,6 +10,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
 import org.apache.kafka.clients.consumer.CommitFailedException;
+import org.apache.kafka.clients.consumer.ConsumerGroupMetadata;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
 import org.apache.kafka.clients.consumer.OffsetAndMetadata;
@@ -29,6 +30,7 @@ import org.apache.kafka.common.serialization.StringSerializer;
  */
 public class Applications {
     private static final Map<String, KafkaProducer<String, String>> TRANSACTIONAL = new ConcurrentHashMap<>();
+    private static final Map<String, KafkaConsumer<String, String>> READERS = new ConcurrentHashMap<>();
     private static final Map<String, Thread> THREADS = new ConcurrentHashMap<>();
     private static final Set<String> STOPPING = ConcurrentHashMap.newKeySet();
     private static String bootstrap;
@@ -53,6 +55,8 @@ public class Applications {
             case "produce" ->
                 start(name, () -> produce(name, args.get(0), Long.parseLong(args.get(1)), settings(args, 2)));
             case "consume" -> start(name, () -> consume(name, args.get(0), settings(args, 1)));
+            case "read" -> read(name, args.get(0), Long.parseLong(args.get(1)));
+            case "send-offset" -> sendOffset(name, new TopicPartition(args.get(0), 0), Long.parseLong(args.get(1)));
             case "stop" -> {
                 STOPPING.add(name);
                 THREADS.remove(name).join();
@@ -115,6 +119,38 @@ public class Applications {
                 } catch (CommitFailedException | RebalanceInProgressException | RetriableException e) {
                     e.printStackTrace(); // every application has to survive these
                 }
+            }
+        }
+    }
+
+    /** Polls until it has received the record before an offset. The consumer stays in its group, and commits nothing. */
+    private static void read(String group, String topic, long until) {
+        var consumer = READERS.computeIfAbsent(group, id -> {
+            Properties settings = settings(List.of("enable.auto.commit=false", "auto.offset.reset=earliest"), 0);
+            settings.put("group.id", group);
+            var created = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
+            created.subscribe(List.of(topic));
+            return created;
+        });
+        for (long next = 0; next < until;) {
+            for (ConsumerRecord<String, String> record : consumer.poll(Duration.ofMillis(100))) {
+                report("consumed", group, record.offset());
+                next = record.offset() + 1;
+            }
+        }
+    }
+
+    /** Commits an offset in the transaction of a new producer, without a member ID. */
+    private static void sendOffset(String group, TopicPartition partition, long offset) {
+        try (var producer = transactional(group, settings(List.of(), 0))) {
+            producer.beginTransaction();
+            try {
+                producer.sendOffsetsToTransaction(Map.of(partition, new OffsetAndMetadata(offset)),
+                    new ConsumerGroupMetadata(group));
+                producer.commitTransaction();
+                report("committed", group, offset);
+            } catch (CommitFailedException e) {
+                producer.abortTransaction();
             }
         }
     }

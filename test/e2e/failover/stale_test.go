@@ -1,0 +1,131 @@
+package failover
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/recovery/group"
+	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework/segment"
+	"observer-patch/test/framework/tier"
+)
+
+// The application "relay" sends its offsets in transactions, without a member ID. It reads records that are then lost,
+// and repeats its transaction with a new producer before its consumer has noticed anything.
+func TestARepeatedTransactionCommitsNoLostOffset(t *testing.T) {
+	tier.Shard(t, "failover")
+	const surviving, lost, written = 5, 200, 250
+	s := startSites(t, versions.KRaft, "")
+	relay := s.inWest
+	s.ExhaustQuota(west...)
+	s.Write("orders", surviving)
+	relay.do("read", "relay", "orders", fmt.Sprint(surviving))
+	relay.do("send-offset", "relay", "orders", fmt.Sprint(surviving))
+	s.awaitExit(exit.Done)
+	s.stopReplication()
+	s.Write("orders", lost)
+	relay.do("read", "relay", "orders", fmt.Sprint(surviving+lost))
+	s.Kill(east...)
+	s.Converge()
+	s.resumeReplication()
+
+	s.succeed("failover --to west --fenced --yes")
+	s.Write("orders", written)
+	relay.do("send-offset", "relay", "orders", fmt.Sprint(surviving+lost))
+	relay.do("read", "relay", "orders", fmt.Sprint(surviving+written))
+
+	want := lo.Map(lo.RangeFrom(surviving, written), func(offset, _ int) string { return fmt.Sprint(offset) })
+	require.Equal(s, want, relay.values(s, consumed, "relay")[surviving+lost:])
+
+	// The consumer has rejoined after the failover has ended, so the group is still listed in the hold.
+	relay.do("send-offset", "relay", "orders", fmt.Sprint(surviving+written-1))
+	s.Restart(east...)
+	s.succeed("salvage --export-dir incident --yes")
+	s.awaitExit(exit.Done)
+	s.succeed("switchover --failback --yes")
+	s.requireLeaders(east, internalTopics...)
+	relay.do("send-offset", "relay", "orders", fmt.Sprint(surviving+written))
+	assert.Equal(s, []string{"5", "254", "255"}, relay.values(s, committed, "relay"))
+}
+
+func TestThePlanNamesTheReplayOfAPatternSubscription(t *testing.T) {
+	tier.Shard(t, "failover")
+	s := startSites(t, versions.KRaft, "")
+	s.Write("payments", 20)
+	s.subscribeByPattern("matching", "orders|payments")
+	s.awaitExit(exit.Done)
+	s.Kill(east...)
+	s.Converge()
+
+	args := []string{"failover", "--to", "west", "--fenced"}
+	planned := s.outcomeOf(exit.Done, append(slices.Clone(args), "--dry-run")...)
+	done := s.outcomeOf(exit.Done, append(args, "--yes")...)
+
+	want := map[string]int64{"matching": 20}
+	assert.Equal(s, want, group.Replayed(planned.Groups))
+	assert.Empty(s, planned.UnprotectedGroups)
+	assert.Equal(s, want, group.Replayed(done.Groups))
+}
+
+// subscribeByPattern adds a KIP-848 member to a group, which commits only in the topic orders. The pattern must match
+// two topics.
+func (s sites) subscribeByPattern(name, pattern string) {
+	client := s.Client()
+	heartbeat := kmsg.NewPtrConsumerGroupHeartbeatRequest()
+	heartbeat.Group, heartbeat.MemberID, heartbeat.SubscribedTopicRegex = name, "member", &pattern
+	heartbeat.RebalanceTimeoutMillis, heartbeat.Topics = 300_000, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	s.Await("the member has its partitions", func(t *assert.CollectT) {
+		resp, err := heartbeat.RequestWith(s.Context(), client)
+		require.NoError(t, err)
+		require.NoError(t, kerr.ErrorForCode(resp.ErrorCode))
+		heartbeat.MemberEpoch = resp.MemberEpoch
+		require.Len(t, lo.FromPtr(resp.Assignment).Topics, 2)
+	})
+
+	commit := &kmsg.OffsetCommitRequest{Group: name, MemberID: heartbeat.MemberID, Generation: heartbeat.MemberEpoch}
+	commit.Topics = []kmsg.OffsetCommitRequestTopic{{
+		Topic: "orders", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}},
+	}}
+	resp, err := commit.RequestWith(s.Context(), client)
+	require.NoError(s, err)
+	require.NoError(s, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+}
+
+// The coordinator's log ends with its decision to commit the first transaction, while the topic has the third one open.
+// Kafka 3.9 gives them all the same producer epoch.
+func TestAPendingCommitPublishesNoLaterTransaction(t *testing.T) {
+	tier.Shard(t, "failover")
+	const afterFirstPrepare = 3 // the log begins with the states Empty, Ongoing and PrepareCommit
+	s := startSites(t, versions.KRaft, "3.9.2")
+	s.inEast.transact("payer", "payments", "first")
+	s.inEast.transact("payer", "payments", "second")
+	s.inEast.do("begin", "payer", "payments", "uncommitted")
+	s.awaitReplicated("payments")
+	s.awaitExit(exit.Done)
+	s.Kill(slices.Concat(east, west)...)
+	for _, broker := range west {
+		for partition := range 3 {
+			dir := s.Path(broker, fmt.Sprint("__transaction_state-", partition))
+			require.NoError(s, segment.Truncate(dir, afterFirstPrepare))
+		}
+	}
+	s.Restart(west...)
+	s.Converge()
+
+	outcome := s.outcomeOf(exit.Done, "failover", "--to", "west", "--fenced", "--yes")
+
+	s.inWest.transact("west", "payments", "new")
+	s.inWest.do("consume", "audit", "payments", "isolation.level=read_committed", "auto.offset.reset=earliest")
+	s.inWest.awaitConsumed("audit", "new")
+	assert.Equal(s, []string{"first", "second", "new"}, s.inWest.values(s, consumed, "audit"))
+	require.Len(s, outcome.MayBeTorn, 1)
+	assert.Equal(s, "payer", outcome.MayBeTorn[0].TransactionalID)
+}
