@@ -2,6 +2,7 @@
 package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.AddOffsetsToTxnRequest;
@@ -82,6 +83,8 @@ public final class ObserverHold {
     private final Map<String, Set<String>> digestsByKind = new HashMap<>();
     /** The evicted groups that a member has joined since. */
     private Set<String> rejoined = ConcurrentHashMap.newKeySet();
+    /** The evicted groups whose members observerctl has removed through this broker. */
+    private Set<String> emptied = ConcurrentHashMap.newKeySet();
 
     private ObserverHold(Map<String, String> configs, Time time, long deadlineMs) {
         this.configs = configs;
@@ -114,6 +117,8 @@ public final class ObserverHold {
         ObserverHold next = new ObserverHold(configs, time, deadlineMs);
         next.rejoined = previous.rejoined;
         next.rejoined.removeIf(group -> next.has(GROUPS, group) || !next.has(EVICTED, group));
+        next.emptied = previous.emptied;
+        next.emptied.removeIf(group -> !next.has(EVICTED, group));
         current = next;
         refresh();
     }
@@ -136,7 +141,11 @@ public final class ObserverHold {
                                ToIntFunction<String> transactionPartition) {
         ObserverHold hold = current;
         if (!hold.hasEffect()) refresh();
-        if (!hold.hasEffect() || ObserverIsolation.isObserverctl(context)) return Errors.NONE;
+        if (!hold.hasEffect()) return Errors.NONE;
+        if (ObserverIsolation.isObserverctl(context)) {
+            if (request.apiKey() == ApiKeys.LEAVE_GROUP) hold.onEmptied((String) field(request, "groupId"));
+            return Errors.NONE;
+        }
 
         String id = transactionalIdOf(request);
         if (id != null && !id.isEmpty() && hold.hasTransactionalId(id, transactionPartition.applyAsInt(id))) {
@@ -204,8 +213,9 @@ public final class ObserverHold {
                 return Errors.NONE;
             case "OFFSET_COMMIT":
                 return admitCommit(group, (int) field(request, "generationIdOrMemberEpoch") >= 0);
-            case "TXN_OFFSET_COMMIT": // an affected producer is fenced, so it cannot commit an old position later
-                return retryIf(isHeld);
+            case "TXN_OFFSET_COMMIT":
+                return isHeld ? Errors.COORDINATOR_LOAD_IN_PROGRESS
+                    : admitInTransaction(group, !field(request, "memberId").equals(""));
             default: // a heartbeat
                 boolean joins = field(request, "memberEpoch").equals(0);
                 if (joins && !isHeld) onJoined(group);
@@ -220,6 +230,26 @@ public final class ObserverHold {
     private Errors admitCommit(String group, boolean isFromMember) {
         boolean awaitsMember = has(EVICTED, group) && !rejoined.contains(group);
         return awaitsMember && !isFromMember ? Errors.UNKNOWN_MEMBER_ID : Errors.NONE;
+    }
+
+    /**
+     * Kafka accepts offsets in a transaction from anyone who sends no member id. Fencing the producer is not enough:
+     *
+     * <ol>
+     * <li>An application reads records that are then lost, and begins a transaction.
+     * <li>observerctl removes its consumer, rewinds the group, and fences its producer.
+     * <li>The application repeats the transaction with a new producer, and so commits the lost offsets.
+     * </ol>
+     *
+     * <p>Only the broker that has seen the removal rejects these offsets. A later coordinator cannot tell whether a
+     * member has rejoined, and would reject the offsets of a healthy application.
+     */
+    private Errors admitInTransaction(String group, boolean isFromMember) {
+        return emptied.contains(group) ? admitCommit(group, isFromMember) : Errors.NONE;
+    }
+
+    private void onEmptied(String group) {
+        if (has(EVICTED, group)) emptied.add(group);
     }
 
     private void onJoined(String group) {

@@ -18,6 +18,7 @@ import org.apache.kafka.common.message.EndTxnRequestData;
 import org.apache.kafka.common.message.HeartbeatRequestData;
 import org.apache.kafka.common.message.InitProducerIdRequestData;
 import org.apache.kafka.common.message.JoinGroupRequestData;
+import org.apache.kafka.common.message.LeaveGroupRequestData.MemberIdentity;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
 import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
@@ -34,6 +35,7 @@ import org.apache.kafka.common.requests.EndTxnRequest;
 import org.apache.kafka.common.requests.HeartbeatRequest;
 import org.apache.kafka.common.requests.InitProducerIdRequest;
 import org.apache.kafka.common.requests.JoinGroupRequest;
+import org.apache.kafka.common.requests.LeaveGroupRequest;
 import org.apache.kafka.common.requests.OffsetCommitRequest;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestContext;
@@ -94,6 +96,7 @@ public class HoldRulesTest {
             case "EndTxn" -> new EndTxnRequest.Builder(new EndTxnRequestData().setTransactionalId("t"), true).build();
             case "JoinGroup" -> new JoinGroupRequest(
                 new JoinGroupRequestData().setGroupId("g").setMemberId(member), version);
+            case "LeaveGroup" -> new LeaveGroupRequest.Builder("g", List.of(new MemberIdentity())).build();
             case "SyncGroup" -> new SyncGroupRequest(new SyncGroupRequestData().setGroupId("g"), version);
             case "Heartbeat" -> new HeartbeatRequest.Builder(new HeartbeatRequestData().setGroupId("g")).build();
             case "ConsumerGroupHeartbeat" -> new ConsumerGroupHeartbeatRequest(
@@ -205,6 +208,34 @@ public class HoldRulesTest {
 
         Holds.set(time, "evicted=g groups=g");
         assertEquals(Errors.UNKNOWN_MEMBER_ID, admit("OffsetCommit"), "evicted again");
+    }
+
+    private void removeMembers() {
+        Holds.set(time, "evicted=g groups=g");
+        clientId = "observer-patch";
+        admit("LeaveGroup");
+        clientId = "application";
+        Holds.set(time, "evicted=g");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"SyncGroup", "ConsumerGroupHeartbeat"})
+    public void aRemovedMemberCannotCommitInATransactionUntilOneHasJoined(String join) {
+        removeMembers();
+        assertEquals(Errors.UNKNOWN_MEMBER_ID, admit("TxnOffsetCommit"));
+        assertEquals(Errors.NONE, admit("member's TxnOffsetCommit"), "Kafka checks the member id");
+
+        admit(join);
+        assertEquals(Errors.NONE, admit("TxnOffsetCommit"));
+    }
+
+    @Test
+    public void onlyARemovalInThisRepairRejectsCommitsInTransactions() {
+        removeMembers();
+        Holds.set(time, "groups=other");
+        Holds.set(time, "evicted=g");
+        admit("LeaveGroup");
+        assertEquals(Errors.NONE, admit("TxnOffsetCommit"));
     }
 
     private void assertEndsAfter(long ms) {
