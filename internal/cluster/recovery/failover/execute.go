@@ -503,7 +503,11 @@ func (e *executor) adviseAfterElection(open *state.Outstanding) {
 	// logs, which 'status' performs.
 	isBack := len(open.Awaited) > 0 && lo.EveryBy(open.Awaited, func(b int32) bool { return e.Snapshot.Broker(b).Alive })
 	changedNothing := len(e.plan.site.Topics)+len(e.plan.possible) == 0
-	if isBack || changedNothing && open.Interrupted == nil {
+	// A salvage refuses while an observer has the only copy of a partition. The latest snapshot has no logs to show that.
+	diverged, _ := triage.DivergedReplicas(e.plan.before, nil)
+	diverged = slices.DeleteFunc(diverged, func(d triage.DivergedReplica) bool { return e.plan.elects(d.PartitionID) })
+	hasSoleCopy := len(triage.SoleCopies(diverged, e.State)) > 0
+	if isBack || hasSoleCopy || changedNothing && open.Interrupted == nil {
 		e.AdviseToContinue(advice.Step{Kind: advice.Status})
 		return
 	}

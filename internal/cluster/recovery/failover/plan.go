@@ -59,10 +59,6 @@ type planner struct {
 
 func (plan *plan) isFailover() bool { return len(plan.site.Racks) > 0 }
 
-func (plan *plan) failsOverAll() bool {
-	return plan.isFailover() && len(plan.options.Selection) == 0
-}
-
 func (plan *plan) selects(p health.Partition) bool {
 	if plan.isFailover() {
 		return plan.site.moves(p.Topic.Name)
@@ -248,7 +244,8 @@ func (pl *planner) proposal() Proposal {
 	}
 	p.HasGroups = pl.before.Topic(group.OffsetsTopic) != nil
 	p.HasTransactions = pl.before.Topic(txn.StateTopic) != nil
-	p.MayLowerMinISR = !pl.failsOverAll() && (p.HasTransactions || p.HasGroups)
+	stays := func(t kafka.Topic) bool { return !pl.site.moves(t.Name) }
+	p.MayLowerMinISR = slices.ContainsFunc(pl.before.Topics, stays) && (p.HasTransactions || p.HasGroups)
 	return p
 }
 

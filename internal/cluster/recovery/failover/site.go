@@ -259,7 +259,7 @@ func (plan *plan) loweringFor(s *kafka.Snapshot, ids []kafka.PartitionID) []stat
 	})
 	lowered := state.Lowering{}
 	for _, id := range ids {
-		isExempt := plan.failsOverAll() || plan.site.moves(id.Topic) || slices.Contains(waiting, id.Topic)
+		isExempt := plan.site.moves(id.Topic) || slices.Contains(waiting, id.Topic)
 		if p, exists := health.Find(s, id); exists && p.State() == health.BelowMinISR && !isExempt {
 			lowered.Add(p.Topic, len(p.ISR))
 		}
