@@ -24,6 +24,8 @@ type Result struct {
 	Variables []string `json:"variables,omitempty"`
 	// DefaultCommand is nil unless the artifact is an image.
 	DefaultCommand *DefaultCommand `json:"defaultCommand,omitempty"`
+	// NeedsLogDir is set if the user may not create the default log directory, so that a service must set LOG_DIR.
+	NeedsLogDir bool `json:"needsLogDir,omitempty"`
 	// Clusters lists the results by mode. Every mode that the jars are patched for is tested.
 	Clusters []Cluster `json:"clusters"`
 }

@@ -106,7 +106,12 @@ func TestTwoPlatformsRun(t *testing.T) {
 // derive builds an image on top of another.
 func derive(t *testing.T, from, name, lines string) string {
 	t.Helper()
-	dir := t.TempDir()
+	return deriveIn(t, t.TempDir(), from, name, lines)
+}
+
+// deriveIn is like derive, with dir as the build context.
+func deriveIn(t *testing.T, dir, from, name, lines string) string {
+	t.Helper()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "Containerfile"), []byte("FROM "+from+"\n"+lines), 0o644))
 	run(t, "podman", "build", "--network=host", "--pull=false", "-t", name, dir)
 	t.Cleanup(func() { remove(t, name) })

@@ -59,6 +59,27 @@ func withStockJars(image, lines string, flags ...string) artifact {
 	}
 }
 
+// withStockClass is like derived, but first adds /hotfix.jar, with one class of a stock jar and its inner classes.
+func withStockClass(image, jar, class, lines string) artifact {
+	return func(t *testing.T) []string {
+		in, err := zip.OpenReader(findJar(t, stockHome(t, framework.Version), jar))
+		require.NoError(t, err)
+		defer in.Close()
+
+		var buffer bytes.Buffer
+		out := zip.NewWriter(&buffer)
+		for _, entry := range in.File {
+			if strings.HasPrefix(entry.Name, class) {
+				require.NoError(t, out.Copy(entry))
+			}
+		}
+		require.NoError(t, out.Close())
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, "hotfix.jar"), buffer.Bytes(), 0o644))
+		return []string{deriveIn(t, dir, image, derivedImage, "COPY hotfix.jar /\n"+lines+"\n")}
+	}
+}
+
 // patchedHome returns a new Kafka home with the default profile.
 func patchedHome(t *testing.T, version string) string {
 	home := stockHome(t, version)

@@ -70,6 +70,13 @@ func TestSmokePassesUnusualArtifacts(t *testing.T) {
 		},
 		"a large heap, and a script that does not replace itself": {artifact: homeWith(
 			editScript("kafka-server-start.sh", `exec `, "KAFKA_HEAP_OPTS='-Xms2G -Xmx2G' "))},
+		"a tarball with a link to its Kafka home": {artifact: func(t *testing.T) []string {
+			home, archive := patchedHome(t, framework.Version), filepath.Join(t.TempDir(), "kafka.tgz")
+			parent, name := filepath.Split(home)
+			require.NoError(t, os.Symlink(name, filepath.Join(parent, "current")))
+			run(t, "tar", "-czf", archive, "-C", parent, name, "current")
+			return []string{archive}
+		}},
 		"a JMX port that is turned off for the test": {
 			derived(image, "ENV JMX_PORT="+freePort(t), "--env", "JMX_PORT="),
 			func(t *testing.T, r smoke.Result) {
@@ -82,6 +89,7 @@ func TestSmokePassesUnusualArtifacts(t *testing.T) {
 			func(t *testing.T, r smoke.Result) {
 				assert.NotEmpty(t, r.DefaultCommand.NotTested)
 				assert.Equal(t, 1001, r.Clusters[0].User)
+				assert.True(t, r.NeedsLogDir)
 			},
 		},
 		"a default command that needs a mount, and is skipped": {
@@ -156,6 +164,28 @@ func TestSmokeFailsBrokenArtifacts(t *testing.T) {
 				return []string{pack(t, home)}
 			},
 			cause: "zstd.jar", isStatic: true,
+		},
+		"a tarball whose logs are a link to the build machine": {
+			artifact: func(t *testing.T) []string {
+				home := patchedHome(t, framework.Version)
+				require.NoError(t, os.Symlink(t.TempDir(), filepath.Join(home, "logs")))
+				return []string{pack(t, home)}
+			},
+			cause: "tar -h", isStatic: true,
+		},
+		"root's logs in an image without a command": {
+			artifact: derived(image, "USER root\nRUN mkdir -m 755 /opt/kafka/logs\nUSER 1000\nCMD [\"bash\"]"),
+			cause:    "'logs'", isStatic: true,
+		},
+		"an observer list that the image's user cannot read": {
+			artifact: derived(image, "USER root\nRUN echo 3 >/observer.ids && chmod 600 /observer.ids\nUSER 1000\n"+
+				"ENV KAFKA_OBSERVER_IDS_FILE=/observer.ids"),
+			cause: "AccessDeniedException",
+		},
+		"a default command with a few stock classes of the controller": {
+			artifact: withStockClass(image, metadataJar, "org/apache/kafka/controller/ReplicationControlManager",
+				`ENTRYPOINT ["env", "CLASSPATH=/hotfix.jar", "/etc/kafka/start"]`),
+			cause: `"controller"`,
 		},
 		"a LOG_DIR that cannot be written": {
 			artifact: derived(image, "ENV LOG_DIR=/var/log/kafka\nCMD [\"bash\"]"), cause: "/var/log/kafka",
