@@ -448,7 +448,8 @@ func (im *importer) derivePlace(b *block, hook anchor.Hook, above, below []*bloc
 	}
 
 	return anchor.Place{}, b.errorf("found no unique anchor; put the hunk directly above or below a distinctive line " +
-		"of Kafka's code that the hunk does not repeat, and indent its comment like that line")
+		"of Kafka's code that the hunk does not repeat, and indent its comment like that line. If that line is in a " +
+		"body without braces, put braces on lines of their own around the statement and its hunks, below the comment")
 }
 
 // importClasses adds the new and edited classes to files, under their paths in patches/.

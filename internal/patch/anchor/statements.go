@@ -19,6 +19,7 @@ var (
 	dependentStart = regexp.MustCompile(`^(?:[.&|?:)]|\{$|(?:else|catch|finally|yield)\b)`)
 	// conditionKeyword matches the text in front of the parenthesis that opens a condition.
 	conditionKeyword = regexp.MustCompile(`\b(?:if|for|while)\s*$`)
+	forKeyword       = regexp.MustCompile(`\bfor\s*$`)
 	// bodyHeader matches a line that begins a Scala method, a branch or a loop.
 	bodyHeader = regexp.MustCompile(`\bdef\s|^(?:\}\s*)?(?:if|else|for|while|try|finally)\b`)
 )
@@ -28,12 +29,21 @@ type codeLines []string
 
 func (f sourceFile) code(in span) codeLines {
 	var code codeLines
-	for _, i := range f.indexes(in, isCode) {
-		line := f.trimmed[i]
-		if strings.ContainsAny(line, `"'/`) {
-			line = strings.TrimSpace(literalOrComment.ReplaceAllStringFunc(line, blankOut))
+	inComment := false
+	for _, line := range f.trimmed[in.from:in.to] {
+		if inComment {
+			_, rest, ends := strings.Cut(line, "*/")
+			line, inComment = rest, !ends
 		}
-		code = append(code, line)
+		if isComment(line) && !strings.HasPrefix(line, "/*") { // the span may begin within a doc comment
+			continue
+		}
+		if strings.ContainsAny(line, `"'/`) {
+			line, _, inComment = strings.Cut(literalOrComment.ReplaceAllStringFunc(line, blankOut), "/*")
+		}
+		if line = strings.TrimSpace(line); line != "" {
+			code = append(code, line)
+		}
 	}
 	return code
 }
@@ -95,12 +105,15 @@ func (c codeLines) isUnfinished() bool {
 // endsWithCondition reports whether the code ends with the condition of a branch or a loop.
 func (c codeLines) endsWithCondition() bool {
 	// The condition of a do-while loop ends its statement.
-	inside, endsWithParenthesis := strings.CutSuffix(strings.Join(c, "\n"), ")")
-	if !endsWithParenthesis || strings.HasPrefix(c[len(c)-1], "} while") {
+	text := strings.Join(c, "\n")
+	inside, keyword := text[:len(text)-1], conditionKeyword
+	if strings.HasSuffix(text, "}") {
+		keyword = forKeyword // Scala allows braces around the generators
+	} else if !strings.HasSuffix(text, ")") || strings.HasPrefix(c[len(c)-1], "} while") {
 		return false
 	}
 	open := unclosedBracket(inside)
-	return open >= 0 && conditionKeyword.MatchString(inside[:open])
+	return open >= 0 && keyword.MatchString(inside[:open])
 }
 
 func (c codeLines) endsWithAnnotation() bool {
@@ -202,14 +215,35 @@ func (f sourceFile) bodyFrom(from int) span {
 	return span{}
 }
 
-// isContinued reports whether the next line of code is a part of the same statement. An else with less indentation
-// belongs to an enclosing branch.
+// isContinued reports whether the next line is a part of the same statement.
 func (f sourceFile) isContinued(statement span) bool {
-	below := f.indexes(span{from: statement.to, to: len(f.lines)}, isCode)
-	if len(below) > 0 && elseKeyword.MatchString(f.trimmed[below[0]]) {
-		return strings.HasPrefix(f.lines[below[0]], f.indent(statement.from))
+	next := f.indexes(span{from: statement.to, to: len(f.lines)}, isNotBlank)
+	if len(next) > 0 && len(f.indent(next[0])) > len(f.indent(statement.from)) {
+		return true
 	}
-	return f.codeFrom(statement.to).isDependent()
+	below := f.codeFrom(statement.to)
+	if len(below) > 0 && elseKeyword.MatchString(below[0]) {
+		return f.code(statement).awaitsElse()
+	}
+	return below.isDependent()
+}
+
+// awaitsElse reports whether the code has an if, outside brackets, to which a following else would belong.
+func (c codeLines) awaitsElse() bool {
+	open, depth := 0, 0
+	for _, token := range preambleToken.FindAllString(strings.Join(c, "\n"), -1) {
+		switch {
+		case token == "(" || token == "{":
+			depth++
+		case token == ")" || token == "}":
+			depth--
+		case token == "if" && depth == 0:
+			open++
+		case token == "else" && depth == 0:
+			open--
+		}
+	}
+	return open > 0
 }
 
 // bodyAt returns the body without braces to which match would add a statement, or an empty span.

@@ -42,6 +42,9 @@ func TestStatementOutsideABlockIsAMismatch(t *testing.T) {
 		{name: "after a branch of one line", source: "if (hungry) feed();\nrest();", place: "after: if"},
 		{name: "a condition of two lines", source: "while (hungry &&\n    awake)\n  feed()"},
 		{name: "brackets in literals and comments", source: "if (is(\":)\", '(')) // {\n  // {\n  feed()"},
+		{name: "below a comment without stars", source: "if (hungry)\n  /* Only a cow\n     eats. */\n  feed()"},
+		{name: "a comment that begins in the condition's line", source: "if (hungry) /* see\n  below */\n  feed()"},
+		{name: "a Scala for with braces", source: "for {\n  cow <- cows\n}\n  feed()"},
 		{name: "an else branch", source: "if (full) {\n} else\n  feed()"},
 		{name: "between a branch and its else", source: "if (full) rest()\nelse feed()", place: "before: else"},
 		{name: "below an annotation", source: "@volatile\nvar hay = 0", place: "before: var hay"},
@@ -96,17 +99,21 @@ func TestBodyWithoutBraces(t *testing.T) {
 		source string
 		want   int
 	}{
-		"one line":                     {"if (a)\n  feed()\nrest()", 1},
-		"wrapped arguments":            {"if (a)\n  feed(cow,\n    hay);\nrest();", 2},
-		"a chain":                      {"for (cow : cows)\n  cow\n    // slowly\n    .feed();\nrest();", 3},
-		"an assignment":                {"if (a)\n  hay =\n    cut();\nrest();", 2},
-		"above an else":                {"if (a)\n  feed()\nelse rest()", 1},
-		"a branch with its own else":   {"if (a)\n  if (b) feed()\n  else water()\nrest()", 2},
-		"a try":                        {"def f =\n  try feed()\n  finally rest()\n", 2},
-		"in a block":                   {"if (a) {\n  feed()\n}", 0},
-		"the file ends":                {"if (a)\n  feed(cow,\n", 0},
-		"a literal of several lines":   {"if (a)\n  feed(\"\"\"hay\n  and corn\"\"\")\n", 0},
-		"a line with less indentation": {"if (a)\n  feed(cow,\nhay)\n", 0},
+		"one line":                         {"if (a)\n  feed()\nrest()", 1},
+		"wrapped arguments":                {"if (a)\n  feed(cow,\n    hay);\nrest();", 2},
+		"a chain":                          {"for (cow : cows)\n  cow\n    // slowly\n    .feed();\nrest();", 3},
+		"an assignment":                    {"if (a)\n  hay =\n    cut();\nrest();", 2},
+		"above an else":                    {"if (a)\n  feed()\nelse rest()", 1},
+		"a branch with its own else":       {"if (a)\n  if (b) feed()\n  else water()\nrest()", 2},
+		"an else after a comment":          {"if (a)\n  if (b) feed();\n  /* or */ else water();\nrest();", 2},
+		"an else that is indented wrongly": {"if (a)\n  if (b) feed();\nelse water();\nrest();", 0},
+		"an if in a lambda, above an else": {"if (a)\n  each(c => if (b) feed())\nelse rest()", 1},
+		"an infix word":                    {"if (a)\n  feed() orElse\n    water()\nrest()", 2},
+		"a try":                            {"def f =\n  try feed()\n  finally rest()\n", 2},
+		"in a block":                       {"if (a) {\n  feed()\n}", 0},
+		"the file ends":                    {"if (a)\n  feed(cow,\n", 0},
+		"a literal of several lines":       {"if (a)\n  feed(\"\"\"hay\n  and corn\"\"\")\n", 0},
+		"a line with less indentation":     {"if (a)\n  feed(cow,\nhay)\n", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			assert.Len(t, anchor.BodyWithoutBraces([]byte(test.source), 2), test.want)
