@@ -142,16 +142,13 @@ func openHome(w workspace, home, origin, digest string) (*runtime, error) {
 	}
 	subject.Digest = digest
 
-	// The nodes write their logs elsewhere, so they would not notice this.
-	logs := filepath.Join(home, "logs")
-	_, absent := os.Lstat(logs)
-	if info, err := os.Stat(logs); absent == nil && (err != nil || !info.IsDir()) && !setsLogDir(w.env) {
-		return nil, errors.New("'logs' in the Kafka home is a dangling link or a file, so a broker would not start; " +
-			"repair it or, if your service sets LOG_DIR, pass a temporary directory with --env")
-	}
-	return onHost(w, subject, func(_ *localkafka.Node, class string) []string {
+	r, err := onHost(w, subject, func(_ *localkafka.Node, class string) []string {
 		return []string{filepath.Join(home, scripts[class])}
 	})
+	if !setsLogDir(w.env) {
+		r.defaultLogs = filepath.Join(home, "logs")
+	}
+	return r, err
 }
 
 // Tarball is the path of a .tgz file that contains a [Home].
@@ -173,25 +170,34 @@ func (t Tarball) open(ctx context.Context, w workspace) (*runtime, error) {
 	if out, err := tar.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("unpack %s: %w: %s", t, err, strings.TrimSpace(string(out)))
 	}
-	if libs, _ := filepath.Glob(filepath.Join(home, "*", "libs")); len(libs) == 1 {
+	libs, _ := filepath.Glob(filepath.Join(home, "*", "libs"))
+	libs = slices.DeleteFunc(libs, func(dir string) bool {
+		_, err := os.Readlink(filepath.Dir(dir))
+		return err == nil // another name of the same home
+	})
+	if len(libs) == 1 {
 		home = filepath.Dir(libs[0])
 	}
 	if _, err := os.Lstat(filepath.Join(home, "libs")); err != nil {
 		return nil, errkind.Invalid.Errorf("%s has no directory with bin and libs; if it is an image, decompress it", t)
 	}
-	if err := checkLinks(w.artifactDir(), home); err != nil {
+	if err := checkLinks(w, home); err != nil {
 		return nil, fmt.Errorf("%s: %w", t, err)
 	}
 	return openHome(w, home, string(t), digest)
 }
 
-// checkLinks returns an error if a script or a jar of home is a link that leaves the directory unpacked.
-func checkLinks(unpacked, home string) error {
-	unpacked, err := filepath.EvalSymlinks(unpacked)
+// checkLinks returns an error if a file that a broker uses is a link that leaves the unpacked tarball.
+func checkLinks(w workspace, home string) error {
+	unpacked, err := filepath.EvalSymlinks(w.artifactDir())
 	if err != nil {
 		return err
 	}
-	for _, pattern := range []string{"bin", "libs", "bin/*", "libs/*"} {
+	patterns := []string{"bin", "libs", "config", "bin/*", "libs/*", "config/*"}
+	if !setsLogDir(w.env) {
+		patterns = append(patterns, "logs")
+	}
+	for _, pattern := range patterns {
 		names, _ := fs.Glob(os.DirFS(home), pattern)
 		for _, name := range names {
 			target, err := filepath.EvalSymlinks(filepath.Join(home, name))

@@ -225,19 +225,22 @@ func (r *runtime) checkProfile(ctx context.Context, client *kgo.Client, broker i
 		return err
 	}
 
-	var reported versions.Profile
+	state := map[string]string{}
 	for _, resource := range resp.Resources {
 		if err := kerr.ErrorForCode(resource.ErrorCode); err != nil {
 			return fmt.Errorf("describe broker %d: %w", broker, err)
 		}
 		for _, entry := range resource.Configs {
-			if entry.Name == "observer.state.node.profile" {
-				reported = versions.Profile(lo.FromPtr(entry.Value))
-			}
+			state[entry.Name] = lo.FromPtr(entry.Value)
 		}
 	}
 
-	switch reported {
+	if problem := state["observer.state.node.problem"]; problem != "" {
+		return fmt.Errorf("broker %d cannot use its observer.ids file, so an observer could join the ISR: %s; repair "+
+			"or remove the file", broker, problem)
+	}
+
+	switch reported := versions.Profile(state["observer.state.node.profile"]); reported {
 	case r.subject.Profile:
 		return nil
 	case "":

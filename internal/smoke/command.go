@@ -118,7 +118,23 @@ func (r *runtime) runCommand(ctx context.Context, logPath string) (started bool,
 	if err := r.checkValidation(running, client); err != nil {
 		return true, err
 	}
+	if l.classPath, err = r.commandClassPath(running); err != nil {
+		return true, err
+	}
 	return true, r.checkCodecs(running, broker, options...)
+}
+
+// commandClassPath returns the longest variable CLASSPATH=... of the default command's processes, or "". One broker
+// cannot show whether a jar on it replaces a part of the patch, but three can.
+func (r *runtime) commandClassPath(ctx context.Context) (longest string, err error) {
+	variables, err := output(ctx, r.patience(), r.image.engine, "exec", r.image.commandContainer(),
+		"sh", "-c", "cat /proc/[0-9]*/environ; :") // a process may end meanwhile
+	for variable := range strings.SplitSeq(string(variables), "\x00") {
+		if strings.HasPrefix(variable, "CLASSPATH=") && len(variable) > len(longest) {
+			longest = variable
+		}
+	}
+	return longest, err
 }
 
 // checkValidation shows the one decision of a patched controller that needs only one broker: it rejects an invalid

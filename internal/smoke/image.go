@@ -50,6 +50,8 @@ type loadedImage struct {
 	// id is the tag of the copy, and the start of its containers' names.
 	id     string
 	config *v1.ConfigFile
+	// classPath is the variable CLASSPATH=... of the default command, if it has one. The nodes get it too.
+	classPath string
 }
 
 const repository = "localhost/observer-patch-smoke"
@@ -104,6 +106,9 @@ func (i Image) open(ctx context.Context, w workspace) (*runtime, error) {
 		command:    l.scriptCommand(home),
 		prefix:     []string{l.engine, "exec", l.nodesContainer()},
 		image:      l,
+	}
+	if !l.keepsLogDir() {
+		r.defaultLogs = path.Join(home, "logs")
 	}
 	// The image cannot be removed while a container uses it, so the last command reports any failure.
 	const remove = `"$1" rm --force --volumes "$2"; "$1" rm --force --volumes "$3"; "$1" rmi "$4"`
@@ -263,16 +268,22 @@ func (l *loadedImage) checkArchitecture(found string) error {
 	return err
 }
 
+// keepsLogDir reports whether the nodes use the image's own log directory. An orchestrator such as Strimzi sets LOG_DIR
+// for an image with a read-only Kafka home, so the test normally does too.
+func (l *loadedImage) keepsLogDir() bool {
+	return l.SkipCommand || setsLogDir(l.config.Config.Env) || setsLogDir(l.workspace.env)
+}
+
 // scriptCommand returns a [localkafka.Spec.Command] that runs the scripts of a Kafka home in the container.
 func (l *loadedImage) scriptCommand(home string) func(*localkafka.Node, string, ...string) []string {
-	// An orchestrator such as Strimzi sets LOG_DIR for an image with a read-only Kafka home, so the test does too. If
-	// the default command is skipped, that could hide that the image's user cannot write its logs.
-	keepsLogDir := l.SkipCommand || setsLogDir(l.config.Config.Env) || setsLogDir(l.workspace.env)
 	return func(n *localkafka.Node, class string, args ...string) []string {
 		shareWithAll(filepath.Dir(n.Dir))
 		line := []string{l.engine, "exec", "--env", marker(n.Dir), "--env", idsFile(n)}
-		if !keepsLogDir {
+		if !l.keepsLogDir() {
 			line = append(line, "--env", logDir(n))
+		}
+		if l.classPath != "" {
+			line = append(line, "--env", l.classPath)
 		}
 		// The umask lets this program delete the node's files, which may belong to another user.
 		line = append(line, l.nodesContainer(), "sh", "-c", `umask 0; exec "$@"`, "sh", path.Join(home, scripts[class]))

@@ -28,6 +28,8 @@ type runtime struct {
 	prefix []string
 	// properties are further settings of the nodes.
 	properties map[string]string
+	// defaultLogs is the log directory in the Kafka home. It is set only if the nodes get another one instead.
+	defaultLogs string
 	// image is nil if the nodes run on this machine.
 	image *loadedImage
 	// close removes all processes and containers.
@@ -53,6 +55,21 @@ func logDir(n *localkafka.Node) string { return "LOG_DIR=" + filepath.Join(n.Dir
 
 func setsLogDir(env []string) bool {
 	return slices.ContainsFunc(env, func(variable string) bool { return strings.HasPrefix(variable, "LOG_DIR=") })
+}
+
+// checkDefaultLogs returns an error if r.defaultLogs exists, and a broker could not write to it. needsLogDir is set if
+// it does not exist, and cannot be created. That is usual for a service that sets LOG_DIR.
+func (r *runtime) checkDefaultLogs(ctx context.Context) (needsLogDir bool, err error) {
+	const script = `if [ -d "$1" ] && [ -w "$1" ]; then :
+elif [ -e "$1" ] || [ -L "$1" ]; then printf unusable
+elif [ ! -w "${1%/*}" ]; then printf absent
+fi`
+	state, err := r.shell(ctx, script, r.defaultLogs)
+	if string(state) == "unusable" {
+		return false, errors.New("'logs' in the Kafka home is not a directory that this user can write to, so a broker " +
+			"would not start; repair it or, if your service sets LOG_DIR, pass a temporary directory with --env")
+	}
+	return string(state) == "absent", err
 }
 
 // These shell scripts find and kill the processes that have the marker $1.

@@ -99,6 +99,14 @@ func (result *Result) test(ctx context.Context, artifact Artifact, w workspace, 
 		progress(*result)
 	}
 
+	// A default command that has passed has shown that it can write its logs.
+	if r.defaultLogs != "" && (r.image == nil || result.DefaultCommand.NotTested != "") {
+		if result.NeedsLogDir, err = r.checkDefaultLogs(ctx); err != nil {
+			return err
+		}
+		progress(*result)
+	}
+
 	for i, mode := range r.subject.modes() {
 		err := r.testCluster(ctx, mode, filepath.Join(w.nodesDir(), string(mode)), func(c Cluster) {
 			result.Clusters = append(result.Clusters[:i], c)

@@ -118,6 +118,9 @@ func describeResult(r smoke.Result) []string {
 	} else if c != nil {
 		add("✓", "command", c.String()+" starts a patched broker")
 	}
+	if r.NeedsLogDir {
+		add("-", "logs", "this user cannot write to the Kafka home, so your service must set LOG_DIR")
+	}
 	for _, cluster := range r.Clusters {
 		lines = append(lines, cluster.Name()+" mode")
 		for _, check := range cluster.Passed {
