@@ -149,6 +149,34 @@ func TestAPendingCommitPublishesNoLaterTransaction(t *testing.T) {
 	})
 }
 
+// The last marker of credits comes from a transaction that the cleaner has removed from the coordinator's log.
+func TestAnOldMarkerIsNotTakenForALostCommit(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic(credits, 1, []int32{1, 2, 3, 4})
+		p := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+		commit := func(topic string, takes time.Duration) {
+			<-time.After(time.Second)
+			require.NoError(c.t, p.Send(topic, 0, segment.Record{Value: "earlier"}))
+			<-time.After(takes)
+			require.NoError(c.t, p.Commit())
+		}
+		commit(credits, 0)
+		commit(credits, 0)
+		c.Compact(fakekafka.TransactionsTopic)
+		commit(orders, 1500*time.Millisecond)
+		<-time.After(1500 * time.Millisecond)
+		c.lagOn(credits)
+		for _, topic := range []string{orders, credits} {
+			require.NoError(c.t, p.Send(topic, 0, segment.Record{Value: "uncommitted"}))
+		}
+		c.killEast()
+
+		c.run(toWest(fenced))
+
+		assert.Empty(c.t, c.visibleIn("uncommitted"))
+	})
+}
+
 func TestAnAbortWithOneSurvivingMarkerStaysInvisible(t *testing.T) {
 	withFastProducers(t, func(c *sites, p fastProducer) {
 		p.begin("aborted")

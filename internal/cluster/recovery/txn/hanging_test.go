@@ -1,6 +1,7 @@
 package txn_test
 
 import (
+	"bytes"
 	"slices"
 	"sync"
 	"testing"
@@ -12,9 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
+	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/segment"
 )
 
 // c.commit and c.abort each run a transaction with one record. Each transaction adds its record and a commit or abort
@@ -131,6 +135,55 @@ func TestRepair(t *testing.T) {
 			require.Equal(c.t, append(test.visible, "next"), c.visible())
 		})
 	}
+}
+
+func TestATransactionThatWasCompactedAwayLendsNoOutcome(t *testing.T) {
+	run(t, "the cleaner has removed the record and the marker of b", func(c *cluster) {
+		for _, value := range []string{"a", "b"} {
+			c.commit(value)
+			time.Sleep(48 * time.Hour)
+		}
+		c.abort("c")
+		c.lose("orders", 1)
+		id := c.search().Snapshot.Topic("orders").ID
+		c.edit(kafkatest.On(func(r *kmsg.FetchResponse) {
+			if r.Topics[0].TopicID != id && r.Topics[0].Topic != "orders" {
+				return
+			}
+			p := &r.Topics[0].Partitions[0]
+			reader := recordbatch.NewReader(bytes.NewReader(p.RecordBatches))
+			p.RecordBatches = nil
+			for b, err := reader.Next(); err == nil; b, err = reader.Next() {
+				if b.BaseOffset != 2 && b.BaseOffset != 3 {
+					p.RecordBatches = append(p.RecordBatches, b.Raw...)
+				}
+			}
+		}))
+
+		assert.Equal(c.t, txn.Unknown, c.find()[0].Outcome)
+	})
+}
+
+// A coordinator gives up all markers of a transaction once a leader has rejected one.
+func TestTheTransactionOfAStuckCoordinatorHangs(t *testing.T) {
+	run(t, "orders has seen later epochs", func(c *cluster) {
+		c.CreateTopic("credits", 1, []int32{1})
+		c.producer = c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments", V2: true})
+		c.send("a")
+		require.NoError(c.t, c.producer.Send("credits", 0, segment.Record{Value: "a"}))
+		require.NoError(c.t, c.producer.Commit())
+		c.commit("b")
+		c.commit("c")
+		c.lose("credits", 1)
+		c.lose(txn.StateTopic, 7) // up to the decision on a
+
+		open, err := c.search().Find(c.t.Context(), c.search().MayHang())
+		require.NoError(c.t, err)
+		_, err = c.end(open)
+		require.NoError(c.t, err)
+
+		assert.Equal(c.t, []string{"a"}, c.visibleIn("credits"))
+	})
 }
 
 func TestNothingToRepair(t *testing.T) {

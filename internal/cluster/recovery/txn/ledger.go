@@ -403,9 +403,6 @@ func (h *history) identify(t Transaction) []*attempt {
 			possible = append(possible, nil)
 		}
 	}
-	if !complete && candidates[0].mayFollow(marker) { // the marker's attempt may have been compacted away
-		possible = append(possible, candidates[0])
-	}
 
 	mayBeCompacted := !complete && slices.MinFunc(h.attempts, inLogOrder).mayFollow(marker)
 	if mayBeCompacted || len(possible) == 0 {

@@ -128,7 +128,7 @@ func (t trail) beginsEpoch() bool {
 }
 
 // readTrail reads the producer's markers before an offset, until isEnough accepts them. It reads at least one, unless
-// there is none within about four million records.
+// there is none within about four million records. It stops where compaction may have removed a marker.
 func (s Search) readTrail(
 	ctx context.Context, log *kafka.ReplicaLog, producer, offset int64, isEnough func(trail) bool,
 ) (t trail, err error) {
@@ -141,7 +141,13 @@ func (s Search) readTrail(
 	until, searched := min(offset, log.End), 0
 	for window := int64(firstWindow); searched < maxSearched && until > log.Start; window = min(4*window, lastWindow) {
 		var own []batch
-		err := log.Read(ctx, until-window, until, func(b recordbatch.Batch) (err error) {
+		dropEarlier := func() { own, searched = nil, math.MaxInt32 }
+		next := max(until-window, log.Start)
+		err := log.Read(ctx, next, until, func(b recordbatch.Batch) (err error) {
+			if b.BaseOffset > next {
+				dropEarlier()
+			}
+			next = b.LastOffset + 1
 			searched += int(b.Header.NumRecords)
 			if b.Header.ProducerID != producer {
 				return nil
@@ -150,7 +156,7 @@ func (s Search) readTrail(
 			found.header.Records = nil
 			if b.Is(recordbatch.Control) {
 				if found.marker, err = MarkerOf(b); err == nil && !found.marker.Known {
-					own, searched = nil, math.MaxInt32 // compaction has removed what came before
+					dropEarlier()
 					return nil
 				}
 			}
@@ -159,6 +165,9 @@ func (s Search) readTrail(
 		})
 		if err != nil {
 			return t, err
+		}
+		if next < until {
+			dropEarlier()
 		}
 
 		for _, b := range slices.Backward(own) {
@@ -180,13 +189,16 @@ func (s Search) readTrail(
 }
 
 // writers returns the index of each attempt that may have written the newest marker of the trail. An index beyond the
-// end stands for an attempt that the coordinator has lost. The attempts are those of one producer epoch on the trail's
-// partition, and must not be empty.
+// end stands for an attempt that the coordinator has lost, and -1 for one that compaction has removed. The attempts are
+// those of one producer epoch on the trail's partition, and must not be empty.
 func (h *history) writers(t trail, attempts []*attempt) (indexes []int) {
 	series, isComplete := t.series(), h.isCompleteFor(attempts[0].epoch)
 	fits := func(attempts []*attempt, lost int) bool {
 		lacksAttempts := isComplete && len(attempts)+lost < len(series)
 		return !lacksAttempts && mayHaveWritten(attempts, series, lost)
+	}
+	if !isComplete && attempts[0].mayFollow(series[0]) {
+		indexes = append(indexes, -1)
 	}
 	for i := range attempts {
 		if fits(attempts[:i+1], 0) {
