@@ -2,6 +2,7 @@
 package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AbstractRequest;
@@ -9,6 +10,7 @@ import org.apache.kafka.common.requests.AddOffsetsToTxnRequest;
 import org.apache.kafka.common.requests.AddPartitionsToTxnRequest;
 import org.apache.kafka.common.requests.EndTxnRequest;
 import org.apache.kafka.common.requests.InitProducerIdRequest;
+import org.apache.kafka.common.requests.OffsetFetchRequest;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestContext;
 import org.apache.kafka.common.utils.Time;
@@ -83,7 +85,7 @@ public final class ObserverHold {
     private final Map<String, Set<String>> digestsByKind = new HashMap<>();
     /** The evicted groups that a member has joined since. */
     private Set<String> rejoined = ConcurrentHashMap.newKeySet();
-    /** The evicted groups whose members observerctl has removed through this broker. */
+    /** The evicted groups whose members observerctl has removed through this broker, until a consumer starts over. */
     private Set<String> emptied = ConcurrentHashMap.newKeySet();
 
     private ObserverHold(Map<String, String> configs, Time time, long deadlineMs) {
@@ -151,6 +153,7 @@ public final class ObserverHold {
         if (id != null && !id.isEmpty() && hold.hasTransactionalId(id, transactionPartition.applyAsInt(id))) {
             return request instanceof ProduceRequest ? Errors.NOT_ENOUGH_REPLICAS : Errors.COORDINATOR_LOAD_IN_PROGRESS;
         }
+        if (request instanceof OffsetFetchRequest) hold.onFetch(((OffsetFetchRequest) request).data(), groupPartition);
         if (!GROUP_APIS.contains(request.apiKey().name())) return Errors.NONE;
 
         String group = (String) field(request, "groupId");
@@ -210,6 +213,7 @@ public final class ObserverHold {
                 return retryIf(isHeld && field(request, "memberId").equals(""));
             case "SYNC_GROUP":
                 if (!isHeld) onJoined(group);
+                if (!isHeld) emptied.remove(group);
                 return Errors.NONE;
             case "OFFSET_COMMIT":
                 return admitCommit(group, (int) field(request, "generationIdOrMemberEpoch") >= 0);
@@ -245,7 +249,18 @@ public final class ObserverHold {
      * member has rejoined, and would reject the offsets of a healthy application.
      */
     private Errors admitInTransaction(String group, boolean isFromMember) {
-        return emptied.contains(group) ? admitCommit(group, isFromMember) : Errors.NONE;
+        return !isFromMember && emptied.contains(group) && has(EVICTED, group) ? Errors.UNKNOWN_MEMBER_ID : Errors.NONE;
+    }
+
+    /**
+     * With KIP-848, a consumer rejoins in the background, so only its request for the committed offsets shows that the
+     * application has started over. Consumers ask for stable offsets, and monitoring tools do not.
+     */
+    private void onFetch(OffsetFetchRequestData request, ToIntFunction<String> groupPartition) {
+        if (!request.requireStable()) return;
+        request.groups().stream().map(group -> group.groupId())
+            .filter(group -> emptied.contains(group) && !hasGroup(group, groupPartition.applyAsInt(group)))
+            .forEach(emptied::remove);
     }
 
     private void onEmptied(String group) {

@@ -147,9 +147,9 @@ func (s *recoveryScreen) printHold(event recovery.Event) {
 			"their repairs. Run the command again before that", kafka.HoldDuration.Minutes())
 	case failover.GroupsAtRisk:
 		if len(e.Absent) > 0 {
-			s.printStep(false, "groups", "no members were seen to rejoin, so these groups may read new records twice, or "+
-				"skip those of a topic in which they have no commit: %s. For up to %.0f minutes, resetting their offsets "+
-				"needs client.id=%s", textutil.Sanitize(textutil.JoinAnd(e.Absent)),
+			s.printStep(false, "groups", "no members were seen to rejoin, so these groups may read new records twice: %s. "+
+				"They may also skip some, where they have no commit or send offsets without a member ID. For up to %.0f "+
+				"minutes, resetting their offsets needs client.id=%s", textutil.Sanitize(textutil.JoinAnd(e.Absent)),
 				(kafka.HoldDuration + kafka.EvictionExtra).Minutes(), kafka.ExemptClientID)
 		}
 		if len(e.MaySkip) > 0 {

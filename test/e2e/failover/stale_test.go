@@ -18,42 +18,56 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// The application "relay" sends its offsets in transactions, without a member ID. It reads records that are then lost,
-// and repeats its transaction with a new producer before its consumer has noticed anything.
+// Each application sends its offsets in transactions, without a member ID. It reads records that are then lost, and
+// repeats its transaction with a new producer before it polls again. Its group is named after its protocol.
 func TestARepeatedTransactionCommitsNoLostOffset(t *testing.T) {
 	tier.Shard(t, "failover")
 	const surviving, lost, written = 5, 200, 250
 	s := startSites(t, versions.KRaft, "")
-	relay := s.inWest
+	groups := []string{"classic", "consumer"}
+	do := func(verb string, offset int) {
+		for _, name := range groups {
+			s.inWest.do(verb, name, "orders", fmt.Sprint(offset), "group.protocol="+name)
+		}
+	}
 	s.ExhaustQuota(west...)
 	s.Write("orders", surviving)
-	relay.do("read", "relay", "orders", fmt.Sprint(surviving))
-	relay.do("send-offset", "relay", "orders", fmt.Sprint(surviving))
+	do("read", surviving)
+	do("send-offset", surviving)
 	s.awaitExit(exit.Done)
 	s.stopReplication()
 	s.Write("orders", lost)
-	relay.do("read", "relay", "orders", fmt.Sprint(surviving+lost))
+	do("read", surviving+lost)
 	s.Kill(east...)
 	s.Converge()
 	s.resumeReplication()
 
 	s.succeed("failover --to west --fenced --yes")
 	s.Write("orders", written)
-	relay.do("send-offset", "relay", "orders", fmt.Sprint(surviving+lost))
-	relay.do("read", "relay", "orders", fmt.Sprint(surviving+written))
+	s.Await("the KIP-848 consumer has rejoined in the background", func(t *assert.CollectT) {
+		described, err := s.Admin.DescribeConsumerGroups(s.Context(), "consumer")
+		require.NoError(t, err)
+		require.Len(t, described["consumer"].Members, 1)
+	})
+	do("send-offset", surviving+lost)
+	do("read", surviving+written)
 
 	want := lo.Map(lo.RangeFrom(surviving, written), func(offset, _ int) string { return fmt.Sprint(offset) })
-	require.Equal(s, want, relay.values(s, consumed, "relay")[surviving+lost:])
+	for _, name := range groups {
+		require.Equal(s, want, s.inWest.values(s, consumed, name)[surviving+lost:], name)
+	}
 
-	// The consumer has rejoined after the failover has ended, so the group is still listed in the hold.
-	relay.do("send-offset", "relay", "orders", fmt.Sprint(surviving+written-1))
+	// The groups are still listed in the hold. Their next coordinators have not seen them start over.
+	do("send-offset", surviving+written-1)
 	s.Restart(east...)
 	s.succeed("salvage --export-dir incident --yes")
 	s.awaitExit(exit.Done)
 	s.succeed("switchover --failback --yes")
 	s.requireLeaders(east, internalTopics...)
-	relay.do("send-offset", "relay", "orders", fmt.Sprint(surviving+written))
-	assert.Equal(s, []string{"5", "254", "255"}, relay.values(s, committed, "relay"))
+	do("send-offset", surviving+written)
+	for _, name := range groups {
+		assert.Equal(s, []string{"5", "254", "255"}, s.inWest.values(s, committed, name), name)
+	}
 }
 
 func TestThePlanNamesTheReplayOfAPatternSubscription(t *testing.T) {

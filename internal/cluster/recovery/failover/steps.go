@@ -173,6 +173,7 @@ func admitReads(
 	if err := ctx.Err(); err != nil {
 		return absent, err
 	}
+	awaited = lo.Reject(awaited, func(g group.Group, _ int) bool { return g.RejoinsInBackground() }) // keep their guard
 	store.State.Admission.AdmitReads(s, lo.Without(group.Names(awaited), absent...))
 	return absent, store.SaveHold(ctx)
 }

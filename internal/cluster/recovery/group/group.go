@@ -118,6 +118,9 @@ func (g Group) MayCommitLate() bool {
 	return g.Err == nil && g.Subscribed && (len(g.Affected) > 0 || !g.hasCommits)
 }
 
+// RejoinsInBackground reports whether a member can rejoin while its application still works on old records (KIP-848).
+func (g Group) RejoinsInBackground() bool { return g.groupType == "consumer" }
+
 // Names returns the names of the groups.
 func Names(groups []Group) []string {
 	return lo.Map(groups, func(g Group, _ int) string { return g.Name })

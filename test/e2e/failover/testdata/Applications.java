@@ -55,7 +55,7 @@ public class Applications {
             case "produce" ->
                 start(name, () -> produce(name, args.get(0), Long.parseLong(args.get(1)), settings(args, 2)));
             case "consume" -> start(name, () -> consume(name, args.get(0), settings(args, 1)));
-            case "read" -> read(name, args.get(0), Long.parseLong(args.get(1)));
+            case "read" -> read(name, args.get(0), Long.parseLong(args.get(1)), settings(args, 2));
             case "send-offset" -> sendOffset(name, new TopicPartition(args.get(0), 0), Long.parseLong(args.get(1)));
             case "stop" -> {
                 STOPPING.add(name);
@@ -124,10 +124,9 @@ public class Applications {
     }
 
     /** Polls until it has received the record before an offset. The consumer stays in its group, and commits nothing. */
-    private static void read(String group, String topic, long until) {
+    private static void read(String group, String topic, long until, Properties settings) {
         var consumer = READERS.computeIfAbsent(group, id -> {
-            Properties settings = settings(List.of("enable.auto.commit=false", "auto.offset.reset=earliest"), 0);
-            settings.put("group.id", group);
+            settings.putAll(Map.of("group.id", group, "enable.auto.commit", "false", "auto.offset.reset", "earliest"));
             var created = new KafkaConsumer<>(settings, new StringDeserializer(), new StringDeserializer());
             created.subscribe(List.of(topic));
             return created;

@@ -20,6 +20,7 @@ import org.apache.kafka.common.message.InitProducerIdRequestData;
 import org.apache.kafka.common.message.JoinGroupRequestData;
 import org.apache.kafka.common.message.LeaveGroupRequestData.MemberIdentity;
 import org.apache.kafka.common.message.OffsetCommitRequestData;
+import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.message.ProduceRequestData;
 import org.apache.kafka.common.message.StreamsGroupHeartbeatRequestData;
 import org.apache.kafka.common.message.SyncGroupRequestData;
@@ -37,6 +38,7 @@ import org.apache.kafka.common.requests.InitProducerIdRequest;
 import org.apache.kafka.common.requests.JoinGroupRequest;
 import org.apache.kafka.common.requests.LeaveGroupRequest;
 import org.apache.kafka.common.requests.OffsetCommitRequest;
+import org.apache.kafka.common.requests.OffsetFetchRequest;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestContext;
 import org.apache.kafka.common.requests.RequestHeader;
@@ -97,6 +99,9 @@ public class HoldRulesTest {
             case "JoinGroup" -> new JoinGroupRequest(
                 new JoinGroupRequestData().setGroupId("g").setMemberId(member), version);
             case "LeaveGroup" -> new LeaveGroupRequest.Builder("g", List.of(new MemberIdentity())).build();
+            case "OffsetFetch", "stable OffsetFetch" -> OffsetFetchRequest.Builder.forTopicNames(
+                new OffsetFetchRequestData().setRequireStable(name.startsWith("stable"))
+                    .setGroups(List.of(new OffsetFetchRequestData.OffsetFetchRequestGroup().setGroupId("g"))), false).build();
             case "SyncGroup" -> new SyncGroupRequest(new SyncGroupRequestData().setGroupId("g"), version);
             case "Heartbeat" -> new HeartbeatRequest.Builder(new HeartbeatRequestData().setGroupId("g")).build();
             case "ConsumerGroupHeartbeat" -> new ConsumerGroupHeartbeatRequest(
@@ -219,13 +224,18 @@ public class HoldRulesTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"SyncGroup", "ConsumerGroupHeartbeat"})
-    public void aRemovedMemberCannotCommitInATransactionUntilOneHasJoined(String join) {
+    @ValueSource(strings = {"SyncGroup", "stable OffsetFetch"})
+    public void aRemovedMemberCannotCommitInATransactionUntilAConsumerStartsOver(String start) {
         removeMembers();
+        Holds.set(time, "evicted=g groups=g");
+        admit(start);
+        Holds.set(time, "evicted=g");
+        admit("ConsumerGroupHeartbeat");
+        admit("OffsetFetch");
         assertEquals(Errors.UNKNOWN_MEMBER_ID, admit("TxnOffsetCommit"));
         assertEquals(Errors.NONE, admit("member's TxnOffsetCommit"), "Kafka checks the member id");
 
-        admit(join);
+        admit(start);
         assertEquals(Errors.NONE, admit("TxnOffsetCommit"));
     }
 
