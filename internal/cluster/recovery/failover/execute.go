@@ -88,7 +88,7 @@ func (e *executor) execute(ctx context.Context, begin func(step string)) (err er
 	}
 
 	begin(stepFence) // unlike the hold, this still protects the producers if the command is killed
-	producers, err := e.fence(ctx, txn.Producers{Pending: survivors.Affected}, 0)
+	producers, err := e.fenceSurvivors(ctx, txn.Producers{Pending: survivors.Affected})
 	if err != nil {
 		return err
 	}
@@ -129,10 +129,7 @@ func (e *executor) execute(ctx context.Context, begin func(step string)) (err er
 	}
 
 	begin(stepCoordinators) // after the lost markers, because the coordinators write markers of their own at once
-	if err := elect(ctx, e.Client, e.plan, planned, true); err != nil {
-		return err
-	}
-	if producers, err = e.fence(ctx, producers.With(found), recovery.MarkerTimeout); err != nil {
+	if producers, err = e.startCoordinators(ctx, planned, producers.With(found)); err != nil {
 		return err
 	}
 
@@ -297,18 +294,46 @@ func (e *executor) examineTransactions(
 	}))
 }
 
-// endHanging writes the lost markers, and then lets the coordinators write their own.
+// endHanging writes the lost markers.
 func (e *executor) endHanging(ctx context.Context, open []txn.Open) (ended txn.Ended, err error) {
 	hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging })
 	err = e.whileWritable(ctx, txn.PartitionsOf(hanging), func() (err error) {
 		ended, err = txn.End(ctx, e.Client, e.Snapshot, hanging)
 		return err
 	})
-	if err != nil || len(e.Admission.Hold()[kafka.HeldMarkers]) == 0 {
-		return ended, err
+	return ended, err
+}
+
+// startCoordinators elects the transaction coordinators, lets them write markers, and fences their producers. The
+// markers wait until the coordinators can write to their own logs, to prevent this:
+//
+//  1. A new coordinator finds a prepared transaction, and writes its markers.
+//  2. It cannot record the completion, because its ISR has not grown yet.
+//  3. Kafka retries that only when the broker sends its next marker. Until then, the producer cannot be fenced.
+func (e *executor) startCoordinators(
+	ctx context.Context, planned *kafka.Snapshot, p txn.Producers,
+) (_ txn.Producers, err error) {
+	if prepared := lo.Filter(p.Pending, func(p txn.Producer, _ int) bool { return p.Prepared }); len(prepared) > 0 {
+		e.Admission.HoldMarkers(prepared)
+		if err := e.Store.Save(ctx); err != nil {
+			return p, err
+		}
 	}
-	e.Admission.AdmitMarkers()
-	return ended, e.Store.SaveHold(ctx)
+	if err := elect(ctx, e.Client, e.plan, planned, true); err != nil {
+		return p, err
+	}
+
+	err = e.whileWritable(ctx, p.Coordinators(), func() (err error) {
+		if len(e.Admission.Hold()[kafka.HeldMarkers]) > 0 {
+			e.Admission.AdmitMarkers()
+			err = e.Store.SaveHold(ctx)
+		}
+		if err == nil {
+			p, err = txn.Fence(ctx, e.Client, e.Snapshot, p, recovery.MarkerTimeout)
+		}
+		return err
+	})
+	return p, err
 }
 
 // admitRest admits the producers, and then rewinds and admits the groups that have waited for their transactions.
@@ -325,10 +350,10 @@ func (e *executor) admitRest(ctx context.Context) error {
 	return e.Store.Save(ctx)
 }
 
-func (e *executor) fence(ctx context.Context, p txn.Producers, patience time.Duration) (_ txn.Producers, err error) {
-	ids := lo.Uniq(lo.Map(p.Pending, func(p txn.Producer, _ int) kafka.PartitionID { return p.PartitionID }))
-	err = e.whileWritable(ctx, ids, func() (err error) {
-		p, err = txn.Fence(ctx, e.Client, e.Snapshot, p, patience)
+// fenceSurvivors does not wait for markers, because their partitions may have no leaders yet.
+func (e *executor) fenceSurvivors(ctx context.Context, p txn.Producers) (_ txn.Producers, err error) {
+	err = e.whileWritable(ctx, p.Coordinators(), func() (err error) {
+		p, err = txn.Fence(ctx, e.Client, e.Snapshot, p, 0)
 		return err
 	})
 	return p, err

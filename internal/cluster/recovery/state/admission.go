@@ -148,6 +148,13 @@ func (a *Admission) HoldProducers(producers []txn.Producer) {
 	})
 }
 
+// HoldMarkers holds the markers of producers.
+func (a *Admission) HoldMarkers(producers []txn.Producer) {
+	a.hold.locked(func(h kafka.Hold) {
+		h.Add(kafka.HeldMarkers, lo.Map(producers, func(p txn.Producer, _ int) string { return fmt.Sprint(p.ProducerID) })...)
+	})
+}
+
 // HoldGroups holds groups that are about to be rewound, and guards them against the commits of former members.
 func (a *Admission) HoldGroups(groups []group.Group) {
 	mayCommitLate := func(g group.Group, _ int) bool { return g.MayCommitLate() }

@@ -32,6 +32,8 @@ type Producer struct {
 	kafka.PartitionID
 	TransactionalID string
 	ProducerID      int64
+	// Prepared is set if its coordinator has decided on a transaction, and has yet to complete it.
+	Prepared bool
 
 	// epoch is the highest producer epoch that the coordinator or a partition has seen.
 	epoch int16
@@ -44,6 +46,11 @@ func IDs(producers []Producer) []string {
 
 // Producers is the progress of fencing. Denied are the producers for which the permission is missing.
 type Producers struct{ Pending, Fenced, Denied []Producer }
+
+// Coordinators returns the partitions of [StateTopic] that have pending producers.
+func (p Producers) Coordinators() []kafka.PartitionID {
+	return lo.Uniq(lo.Map(p.Pending, func(p Producer, _ int) kafka.PartitionID { return p.PartitionID }))
+}
 
 // With adds the result of a later search, except for the producers that p already has.
 func (p Producers) With(later Producers) Producers {
@@ -128,7 +135,7 @@ func (s Search) ask(ctx context.Context, broker int32, ids []kafka.PartitionID, 
 		case !slices.Contains(ids, id) || strings.HasPrefix(t.State, "Prepare"): // its markers will be held
 		case mayLackRecords || lo.HasKey(byProducer, t.ProducerID):
 			epoch := max(t.ProducerEpoch, byProducer[t.ProducerID].ProducerEpoch)
-			affected = append(affected, Producer{id, t.TransactionalID, t.ProducerID, epoch})
+			affected = append(affected, Producer{id, t.TransactionalID, t.ProducerID, false, epoch})
 		}
 	}
 	return affected, nil
@@ -165,7 +172,8 @@ func (s Search) FindProducers(ctx context.Context, open []Open, unfenced []int32
 			mayLackRecords := state.State == kmsg.TransactionStateOngoing &&
 				slices.ContainsFunc(partitionsIn(state.TxnMetadataValue), s.isTruncated)
 			byElection := slices.Contains(unfenced, id.Partition) && (mayLackRecords || state.predatesLoss)
-			p := Producer{id, name, state.ProducerID, max(state.ProducerEpoch, seen[state.ProducerID])}
+			isPrepared := state.State == kmsg.TransactionStatePrepareCommit || state.State == kmsg.TransactionStatePrepareAbort
+			p := Producer{id, name, state.ProducerID, isPrepared, max(state.ProducerEpoch, seen[state.ProducerID])}
 			if byElection || state.interrupted || lo.HasKey(seen, state.ProducerID) {
 				pending[id.Partition] = append(pending[id.Partition], p)
 			} else if state.ProducerEpoch >= lastEpoch {
