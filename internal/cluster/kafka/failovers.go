@@ -108,6 +108,17 @@ func (f Failovers) AddDisjoint(t *Topic, p *Partition, winner Log) {
 	f.Add(t, p, winner)
 }
 
+// Guard makes the replicas of a leaderless partition keep the records of a log, as if its broker were about to be
+// elected. It returns the key that the caller must delete afterwards, or "" if the partition has entries already.
+func (f Failovers) Guard(t *Topic, p *Partition, log Log) (key string) {
+	key = failoverKey(t, p.ID)
+	if len(f[key]) > 0 || t.ID == [16]byte{} {
+		return ""
+	}
+	f.Add(t, p, log)
+	return key
+}
+
 // Explains reports whether a recorded election caused the loss of the given epoch's records from the given offset on.
 func (f Failovers) Explains(t *Topic, partition, epoch int32, from int64) bool {
 	entries := f[failoverKey(t, partition)]

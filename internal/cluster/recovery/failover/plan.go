@@ -1,6 +1,7 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -362,6 +363,7 @@ func (plan *plan) record(stored *state.State, s *kafka.Snapshot) {
 	})
 
 	stored.TemporaryOverrides = plan.overrides
+	stored.TemporaryOverrides.Guards = plan.guardOthers(stored.Failovers, s)
 	stored.RecordMinISR(plan.site.MinISR)
 	stored.MaxLag = lo.UniqBy(slices.Concat(stored.MaxLag, plan.site.MaxLag), // keep the earliest original value
 		func(d state.ConfigOverride) string { return d.Key })
@@ -378,6 +380,28 @@ func (plan *plan) record(stored *state.State, s *kafka.Snapshot) {
 			plan.recordDivergence(stored, planned.PartitionID, from)
 		}
 	}
+}
+
+// guardOthers protects the leaderless partitions that are not elected, and returns the keys that it has added:
+//
+//  1. To elect an observer in one partition, the run makes it a full replica of the whole topic for a moment.
+//  2. The old leader of another partition returns with an empty disk.
+//  3. A full replica follows that leader, and so deletes the only copy of the partition.
+func (plan *plan) guardOthers(failovers kafka.Failovers, s *kafka.Snapshot) (keys []string) {
+	if len(plan.overrides.Config) == 0 {
+		return nil
+	}
+	exposed := lo.Filter(plan.losses, func(l safety.Loss, _ int) bool {
+		return l.Effect == safety.Unguarded && l.Reason == safety.Leaderless && !plan.elects(l.PartitionID)
+	})
+	slices.SortStableFunc(exposed, func(a, b safety.Loss) int { // the best log of each partition comes first
+		return cmp.Or(cmp.Compare(b.Epoch, a.Epoch), cmp.Compare(b.Until, a.Until))
+	})
+	for _, l := range exposed {
+		log := plan.before.Partition(l.Topic, l.Partition).Log(l.Broker)
+		keys = append(keys, failovers.Guard(s.Topic(l.Topic), s.Partition(l.Topic, l.Partition), log))
+	}
+	return lo.Without(keys, "")
 }
 
 // recordRevertedCommits handles a group coordinator that never followed the winner of an earlier election. It brings

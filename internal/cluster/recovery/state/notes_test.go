@@ -56,7 +56,8 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 	// handled by State.renamed.
 	for _, field := range []any{
 		&state.Phase, &state.Owner, &state.Exports, &state.Salvaged, &rewinds.Done,
-		&rewinds.Undecided, &rewinds.Waiting, &state.TemporaryOverrides.Config, &state.MaxLag,
+		&rewinds.Undecided, &rewinds.Waiting, &state.TemporaryOverrides.Config, &state.TemporaryOverrides.Guards,
+		&state.MaxLag,
 	} {
 		reflect.ValueOf(field).Elem().SetZero()
 	}

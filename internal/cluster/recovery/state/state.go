@@ -171,10 +171,12 @@ func (state *State) RequireRewind(id kafka.PartitionID, offset int64) {
 type TemporaryOverrides struct {
 	Config      []ConfigOverride     `json:"config,omitempty"`
 	Assignments []AssignmentOverride `json:"assignments,omitempty"`
+	// Guards lists the keys of [State.Failovers] that only protect a log while Config makes its broker a full replica.
+	Guards []string `json:"guards,omitempty"`
 }
 
 // IsZero reports whether there is nothing to roll back.
-func (d TemporaryOverrides) IsZero() bool { return len(d.Config)+len(d.Assignments) == 0 }
+func (d TemporaryOverrides) IsZero() bool { return len(d.Config)+len(d.Assignments)+len(d.Guards) == 0 }
 
 // TemporaryOverride is a temporary change to one value.
 type TemporaryOverride[K, V any] struct {
