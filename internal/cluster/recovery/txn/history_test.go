@@ -100,8 +100,8 @@ type event struct {
 
 const (
 	generatedProducer = 1000
-	transactionalBit  = int16(recordbatch.Transactional)
-	controlBit        = int16(recordbatch.Control)
+	transactionalBit  = recordbatch.Transactional
+	controlBit        = recordbatch.Control
 )
 
 func pick[T any](r *rand.Rand, choices ...T) T { return choices[r.IntN(len(choices))] }
