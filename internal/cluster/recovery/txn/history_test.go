@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -84,8 +85,9 @@ type history struct {
 	elected map[string]bool
 	// committed says for each transaction whether the coordinator had decided to commit it.
 	committed []bool
-	// written lists for each transaction its topics. survived lists those in which its record has survived.
-	written, survived [][]string
+	// written counts the records of each transaction. survived maps the topics of its surviving ones to their offsets.
+	written  []int
+	survived []map[string]int64
 }
 
 // event is an append to a log. at is the true time in milliseconds, which may be a fraction.
@@ -111,7 +113,9 @@ func generateEvents(r *rand.Rand) (events []event, period float64, began []float
 	period = pick(r, 2.0, 10, 30, 100, 100, 500, 2000, 15_000)
 	jitter := pick(r, 0, 1, 5, period/3, period)
 	latency := pick(r, 0.0, 2, 15) // how much each request's duration varies
-	abortRate, skipRate := pick(r, 0, 0, 0.1, 0.5), pick(r, 0, 0, 0.3)
+	abortRate, skipRate := pick(r, 0, 0, 0.1, 0.5), pick(r, 0, 0, 0, 0.3, 0.85)
+	// How often the producer restarts, a transaction adds a partition without writing to it, and a marker is repeated.
+	restartRate, emptyRate, repeatRate := pick(r, 0, 0, 0, 0.1), pick(r, 0, 0, 0, 0.2), pick(r, 0, 0, 0, 0.2)
 	version := pick[int16](r, 0, 0, 0, 0, 0, 2)
 
 	now := 0.0
@@ -129,6 +133,11 @@ func generateEvents(r *rand.Rand) (events []event, period float64, began []float
 	sequences := map[string]int32{}
 	for i := range 1 + r.IntN(pick(r, 5, 40, 150, 150)) {
 		now += period + jitter*r.Float64()
+		if r.Float64() < restartRate {
+			state.ProducerEpoch++
+			clear(sequences)
+			store(-1, kmsg.TransactionStateEmpty)
+		}
 		for _, topic := range dataTopics {
 			if len(state.Topics) > 0 && r.Float64() < skipRate {
 				continue
@@ -137,6 +146,9 @@ func generateEvents(r *rand.Rand) (events []event, period float64, began []float
 			store(i, kmsg.TransactionStateOngoing)
 			if len(began) == i {
 				began = append(began, now)
+			}
+			if r.Float64() < emptyRate {
+				continue
 			}
 			now += request()
 			events = append(events, event{at: now, topic: topic, transaction: i, header: kmsg.RecordBatch{
@@ -164,6 +176,11 @@ func generateEvents(r *rand.Rand) (events []event, period float64, began []float
 				Attributes: transactionalBit | controlBit, ProducerEpoch: state.ProducerEpoch, FirstSequence: -1,
 			}})
 		}
+		if r.Float64() < repeatRate {
+			now += pick(r, 5.0, 300, 3000)
+			events = append(events, events[len(events)-1])
+			events[len(events)-1].at = now
+		}
 		state.Topics = nil
 		store(i, complete)
 	}
@@ -190,7 +207,8 @@ func generate(seed int, leader, coordinator clock) history {
 
 	h := history{
 		logs: map[string][]recordbatch.Batch{}, starts: map[string]int64{}, elected: map[string]bool{},
-		committed: make([]bool, len(began)), written: make([][]string, len(began)), survived: make([][]string, len(began)),
+		committed: make([]bool, len(began)), written: make([]int, len(began)),
+		survived: lo.Times(len(began), func(int) map[string]int64 { return map[string]int64{} }),
 	}
 	replicated := map[string]float64{}
 	for _, topic := range append([]string{txn.StateTopic}, dataTopics...) {
@@ -203,7 +221,7 @@ func generate(seed int, leader, coordinator clock) history {
 	for _, e := range events {
 		isRecord := e.header.Attributes == transactionalBit
 		if isRecord {
-			h.written[e.transaction] = append(h.written[e.transaction], e.topic)
+			h.written[e.transaction]++
 		}
 		if e.at <= loss && e.state.State == kmsg.TransactionStatePrepareCommit {
 			h.committed[e.transaction] = true
@@ -212,7 +230,7 @@ func generate(seed int, leader, coordinator clock) history {
 			continue
 		}
 		if isRecord {
-			h.survived[e.transaction] = append(h.survived[e.transaction], e.topic)
+			h.survived[e.transaction][e.topic] = int64(len(h.logs[e.topic]))
 		}
 		timestamp := read(leader, e.at)
 		if e.topic == txn.StateTopic {
@@ -227,7 +245,7 @@ func generate(seed int, leader, coordinator clock) history {
 	// Retention or compaction may have removed the beginning of the producer's life.
 	for _, topic := range append([]string{txn.StateTopic}, dataTopics...) {
 		if count := len(h.logs[topic]); count > 2 && r.IntN(3) == 0 {
-			h.starts[topic] = int64(r.IntN(count-2) &^ 1)
+			h.starts[topic] = int64(r.IntN(count - 2))
 		}
 	}
 	return h
@@ -297,29 +315,18 @@ func (h history) repair(c *cluster) (v verdict) {
 	}
 	for i, committed := range h.committed {
 		var shown, hidden int
-		for _, topic := range h.survived[i] {
+		for topic, offset := range h.survived[i] {
 			if slices.Contains(visible[topic], strconv.Itoa(i)) {
 				shown++
-			} else if h.isRetained(topic, i) {
+			} else if offset >= h.starts[topic] {
 				hidden++
 			}
 		}
 		v.published = v.published || !committed && shown > 0
 		v.abortedCommit = v.abortedCommit || committed && hidden > 0
-		v.torn = v.torn || shown > 0 && hidden > 0 && len(h.survived[i]) == len(h.written[i])
+		v.torn = v.torn || shown > 0 && hidden > 0 && len(h.survived[i]) == h.written[i]
 	}
 	return v
-}
-
-// isRetained reports whether a topic still has the record of a transaction. Each record is followed by a marker.
-func (h history) isRetained(topic string, transaction int) bool {
-	offset := int64(0)
-	for _, topics := range h.written[:transaction] {
-		if slices.Contains(topics, topic) {
-			offset += 2
-		}
-	}
-	return offset >= h.starts[topic]
 }
 
 // load appends batches as they are, which only the simulated cluster allows.

@@ -30,8 +30,8 @@ import (
 
 const (
 	maxSkewMs = int64(health.MaxBrokerSkew / time.Millisecond)
-	// A pairing that needs a difference of up to toleratedSkewMs is kept too, if the markers speak for it. That takes
-	// more than one marker, and surviving attempts must account for half of them, or for half of longSeries.
+	// A pairing that needs a difference of up to toleratedSkewMs is kept too, unless it explains little. For that,
+	// surviving attempts must account for half of the markers, or for half of longSeries.
 	toleratedSkewMs = 10_000
 	longSeries      = 32
 	// comparedMs limits the markers whose times are compared. One of the clocks may have been set once in that time.
@@ -240,8 +240,8 @@ func mayHaveWritten(attempts []*attempt, series []Marker, lost int) bool {
 		return false
 	}
 
-	hasEvidence := len(series) > 1 && len(series)-lost >= min(len(series), longSeries)/2
-	return (skew <= maxSkewMs || hasEvidence) && haveSameRhythm(attempts, series[lost:])
+	explainsEnough := len(series)-lost >= min(len(series), longSeries)/2
+	return (skew <= maxSkewMs || explainsEnough) && haveSameRhythm(attempts, series[lost:])
 }
 
 // haveSameRhythm pairs the last attempt with the first marker, and so on. It reports whether all pairs agree in their
