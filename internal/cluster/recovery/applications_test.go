@@ -165,9 +165,14 @@ func TestALiveCoordinatorCannotPublishAnAbortedTransaction(t *testing.T) {
 	}
 }
 
-// After a killed failover's hold has expired, the producer's next commit may make aborted records visible. The resumed
-// failover must report every such transaction.
+// After a killed failover's hold has expired, the producer's next commit may make aborted records visible. The next
+// command must report every such transaction, and fail.
 func TestAnAbortedTransactionIsNeverPublishedSilently(t *testing.T) {
+	t.Run("failover", func(t *testing.T) { testPublishedIsReported(t, toWest(fenced)) })
+	t.Run("salvage", func(t *testing.T) { testPublishedIsReported(t, salvageAll) })
+}
+
+func testPublishedIsReported(t *testing.T, next command) {
 	reported := 0
 	for n, killed := int32(1), true; killed; n++ {
 		withSites(t, func(c *sites) {
@@ -181,7 +186,7 @@ func TestAnAbortedTransactionIsNeverPublishedSilently(t *testing.T) {
 			c.outlastHold()
 			c.Start(east...)
 			_ = errors.Join(producer.Send(orders, 0, segment.Record{Value: "next"}), producer.Commit()) // may succeed or fail
-			resumed, failure := c.try(toWest(fenced))                                                   // may be done already
+			resumed, failure := c.try(next)                                                             // may be done already
 			visible, _, err := c.ReadCommitted(orders, 0)
 			require.NoError(c.t, err)
 			assert.Len(c.t, resumed.Published, lo.CountBy(recordsOf(visible), func(r segment.Record) bool {
@@ -190,7 +195,7 @@ func TestAnAbortedTransactionIsNeverPublishedSilently(t *testing.T) {
 			assert.Len(c.t, c.report().Published, len(resumed.Published))
 			if len(resumed.Published) > 0 {
 				reported++
-				assert.Error(c.t, failure)
+				assert.ErrorIs(c.t, failure, recovery.ErrPublished)
 			}
 		})
 	}

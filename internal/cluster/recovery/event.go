@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"errors"
 	"fmt"
 
 	"observer-patch/internal/cluster/advice"
@@ -8,7 +9,6 @@ import (
 	"observer-patch/internal/cluster/recovery/state"
 	"observer-patch/internal/cluster/recovery/txn"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/textutil"
 )
 
 // Event is a progress report that a failover or a salvage sends to [Operator.Notify]. This file defines the events
@@ -72,15 +72,16 @@ type TransactionsEnded struct {
 	Left bool `json:"-"`
 }
 
-// PublishedError returns an error if consumers can read records that were never committed.
+// ErrPublished is wrapped by the error of a run that has found [TransactionsEnded.Published].
+var ErrPublished = errors.New("consumers can read records that should have been aborted")
+
+// PublishedError returns an error that wraps [ErrPublished], or nil if nothing was published.
 func (e TransactionsEnded) PublishedError() error {
 	if len(e.Published) == 0 {
 		return nil
 	}
-	first := e.Published[0]
-	return fmt.Errorf("consumers can read %s that should have been aborted, such as at offset %d of %s; have the "+
-		"application's owner check them", textutil.Count(len(e.Published), "transaction"), first.FirstOffset,
-		first.PartitionID)
+	return fmt.Errorf("%w, such as at offset %d of %s; have the application's owner check them",
+		ErrPublished, e.Published[0].FirstOffset, e.Published[0].PartitionID)
 }
 
 // LeftOpen reports that the recovery is unfinished, and which work remains.
