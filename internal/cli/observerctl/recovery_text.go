@@ -439,8 +439,8 @@ func (s *recoveryScreen) printTransactions(e recovery.TransactionsEnded) {
 	}
 
 	if len(e.Fenced) > 0 {
-		s.printStep(!s.unheld, "producers", "fenced, and must restart from their groups' committed offsets: %s",
-			textutil.Sanitize(s.join(e.Fenced)))
+		s.printStep(!s.unheld, "producers", "fenced, and must restart: %s. Seek any consumers that feed them to the "+
+			"committed offsets", textutil.Sanitize(s.join(e.Fenced)))
 	}
 	if len(e.Unfenced) > 0 {
 		s.printStep(false, "producers", "restart %s, or they may commit the wrong records: their coordinators cannot "+
