@@ -264,14 +264,27 @@ func (d *drill) recordFormerLeaders() {
 	}
 }
 
+// leadersValues returns the values in the logs of all leaders.
+func (d *drill) leadersValues() []string {
+	return lo.FlatMap(d.partitions, func(p Partition, _ int) []string {
+		leader := d.cluster.Partition(p.Topic, p.Index).Leader
+		if leader < 0 {
+			return nil
+		}
+		return valuesOf(d.cluster.Records(p.Topic, p.Index, leader))
+	})
+}
+
 // checkEachOnce requires that the steps which elect diverged observers have neither lost nor duplicated a record.
+// If an earlier copy is reverted and copied again, its records can appear twice, as 'salvage copy' documents.
 func (d *drill) checkEachOnce() error {
 	d.countCheck(CheckEachOnce)
 	d.copiedBack = true
 	d.settle()
 	for p, former := range d.formerLeaders {
 		values := valuesOf(d.cluster.Records(p.Topic, p.Index, d.cluster.Partition(p.Topic, p.Index).Leader))
-		if readable := d.readable(p); !lo.Every(values, former) || len(lo.Uniq(readable)) < len(readable) {
+		duplicates := lo.Without(lo.FindDuplicates(d.readable(p)), d.copiedEarlier...)
+		if !lo.Every(values, former) || len(duplicates) > 0 {
 			return fmt.Errorf("%w: %s has %.20q, and its former leader had %.20q", ErrWrongCopy, p, values, former)
 		}
 	}

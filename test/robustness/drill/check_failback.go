@@ -41,11 +41,14 @@ func (d *drill) readConfiguration() configuration {
 	}
 	for _, topic := range slices.Compact(topics) {
 		for _, id := range brokers {
-			c[fmt.Sprintf("whether broker %d observes %s", id, topic)] = fmt.Sprint(d.isObserver(defaults, topic, id))
+			c[roleOf(id)+topic] = fmt.Sprint(d.isObserver(defaults, topic, id))
 		}
 	}
 	return c
 }
+
+// roleOf returns the prefix of the names of a broker's roles.
+func roleOf(broker int32) string { return fmt.Sprintf("whether broker %d observes ", broker) }
 
 // differences returns the sorted names whose values differ.
 func (c configuration) differences(other configuration) []string {
@@ -67,6 +70,16 @@ func (d *drill) noteDeliberateChanges(s step) (finish func()) {
 	}
 	before := d.readConfiguration()
 	return func() { d.deliberate = lo.Union(d.deliberate, before.differences(d.readConfiguration())) }
+}
+
+// noteUnregistered remembers that a broker has left the cluster. It has no role to restore, even if the drain has not
+// changed its role because the list was of racks at that time.
+func (d *drill) noteUnregistered(broker int32) {
+	for name := range d.configured {
+		if strings.HasPrefix(name, roleOf(broker)) {
+			d.deliberate = append(d.deliberate, name)
+		}
+	}
 }
 
 // checkConfiguration requires the configuration from before the incident, apart from deliberate changes.

@@ -146,6 +146,8 @@ type drill struct {
 	// formerLeaders holds what the leaders had when the operator began to elect diverged observers.
 	formerLeaders recordSets
 	copiedBack    bool
+	// copiedEarlier holds the values that earlier copies have appended.
+	copiedEarlier []string
 	// inCommand is set while a command runs. mu then guards the drill; see [drill.duringCommand].
 	mu        sync.Mutex
 	inCommand bool

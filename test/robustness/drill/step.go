@@ -48,6 +48,7 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 		d.replace(s.Targets.Brokers)
 	case advice.Unregister:
 		d.cluster.Unregister(s.Targets.Brokers[0])
+		d.noteUnregistered(s.Targets.Brokers[0])
 	case advice.RemoveThrottle:
 		d.removeThrottles(s.Targets.Topics)
 	case advice.ChooseObserver:
@@ -133,8 +134,11 @@ func (d *drill) performCommand(ctx context.Context, s step) (outcome, error) {
 	case advice.ExportBothSides:
 		d.recordFormerLeaders()
 	case advice.CopyBack: // it must not be interrupted and repeated
+		before := d.leadersValues()
 		o, err := d.runStep(ctx, s)
-		return o, cmp.Or(err, d.checkEachOnce())
+		err = cmp.Or(err, d.checkEachOnce())
+		d.copiedEarlier = append(d.copiedEarlier, lo.Without(d.leadersValues(), before...)...)
+		return o, err
 	case advice.WriteOff:
 		d.fence()
 		d.writeOff()
