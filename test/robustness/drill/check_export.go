@@ -145,11 +145,15 @@ func (d *drill) checkShown(dir string, shown []shownRecord) error {
 	seen := map[string]bool{}
 	for _, r := range shown {
 		value := r.value()
+		identity := value
+		if slices.Contains(d.copiedEarlier, value) { // the original and its copy are two records
+			identity = fmt.Sprint(value, "@", r.Offset)
+		}
 		_, wasCommitted := d.decisions[value]
 		problem := ""
 		switch {
 		case slices.Contains(d.internal, r.partition()):
-		case seen[value]:
+		case seen[identity]:
 			problem = "is printed twice"
 		case !inFiles[value]:
 			problem = "is in no file"
@@ -161,7 +165,7 @@ func (d *drill) checkShown(dir string, shown []shownRecord) error {
 		if problem != "" {
 			return fmt.Errorf("%w: %.20q of %s %s", ErrWrongExport, value, r.partition(), problem)
 		}
-		seen[value] = true
+		seen[identity] = true
 	}
 	return nil
 }
