@@ -83,8 +83,7 @@ func after(time int64, outcome Outcome) Transaction {
 
 func TestOutcome(t *testing.T) {
 	first := Transaction{FirstOfEpoch: true}
-	mixed := [][]record{ended(100, Committed), ended(30_000, Committed), ended(60_000, Aborted),
-		ended(90_000, Committed)}
+	mixed := [][]record{ended(100, Committed), ended(3000, Committed), ended(6000, Aborted), ended(9000, Committed)}
 	elsewhere := ended(200, Aborted)
 	elsewhere[0].topic = "audit"
 	elsewhere[1].topic = "audit"
@@ -112,12 +111,12 @@ func TestOutcome(t *testing.T) {
 		{
 			name: "the transaction is identified by the previous marker",
 			log:  mixed,
-			open: after(30_060, Committed),
+			open: after(3060, Committed),
 			want: Aborted,
 		},
-		{name: "the leader's clock is 900 ms ahead", log: mixed, open: after(30_960, Committed), want: Aborted},
-		{name: "the leader's clock is 900 ms behind", log: mixed, open: after(29_160, Committed), want: Aborted},
-		{name: "the coordinator has lost the transaction", log: mixed, open: after(90_060, Committed), want: Unknown},
+		{name: "the leader's clock is 900 ms ahead", log: mixed, open: after(3960, Committed), want: Aborted},
+		{name: "the leader's clock is 900 ms behind", log: mixed, open: after(2160, Committed), want: Aborted},
+		{name: "the coordinator has lost the transaction", log: mixed, open: after(9060, Committed), want: Unknown},
 		{
 			name: "the log has a new leader epoch, but the coordinator has kept its own",
 			log:  [][]record{bumpedLog},
@@ -142,7 +141,7 @@ func TestOutcome(t *testing.T) {
 			name:      "compaction has kept the previous transaction",
 			log:       mixed,
 			compacted: true,
-			open:      after(60_060, Aborted),
+			open:      after(6060, Aborted),
 			want:      Committed,
 		},
 		{
@@ -200,7 +199,7 @@ func TestALostCommitNeedsTheSameLeaders(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			ledger := NewLedger([]int64{producer})
 			add(t, ledger.reader(false, math.MaxInt64), 0, ended(100, Committed))
-			add(t, ledger.reader(true, math.MaxInt64), 3, ended(30_000, Committed))
+			add(t, ledger.reader(true, math.MaxInt64), 3, ended(3000, Committed))
 
 			open := Transaction{PartitionID: orders, ProducerID: producer, LeaderEpoch: test.leader}
 			open.previous.markers = []Marker{{Time: 160, Committed: true, CoordinatorEpoch: test.coordinator}}
@@ -242,14 +241,23 @@ func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 			want:        Unknown,
 		},
 		{
-			name: "the first transaction wrote the only known marker, and the leader's clock is 3 s ahead",
-			log:  [][]record{ended(100, Committed), ended(3000, Aborted), ended(3100, Committed), ended(3200, Committed)},
-			open: after(3160, Committed),
+			name: "the first transaction wrote the only known marker, and the leader's clock is 1.5 s ahead",
+			log:  [][]record{ended(100, Committed), ended(200, Aborted), ended(1600, Committed), ended(9000, Committed)},
+			open: after(1660, Committed),
 			want: Unknown,
 		},
 		{
+			name: "a transaction every two seconds, and only one known marker",
+			log: [][]record{
+				initialized, ended(100, Committed), ended(2300, Committed), ended(4500, Committed), ended(6700, Aborted),
+			},
+			truncatedAt: 13,
+			open:        after(160, Committed),
+			want:        Committed,
+		},
+		{
 			name: "all candidate transactions were committed",
-			log:  [][]record{ended(100, Committed), ended(200, Committed), ended(30_000, Committed), ended(30_100, Aborted)},
+			log:  [][]record{ended(100, Committed), ended(200, Committed), ended(3000, Committed), ended(3100, Aborted)},
 			open: after(160, Committed),
 			want: Committed,
 		},

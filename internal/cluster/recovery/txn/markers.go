@@ -29,11 +29,12 @@ import (
 // A pairing that is wrongly ruled out can publish a transaction, while one that is wrongly kept can only abort it.
 
 const (
+	// Clocks are assumed to differ by at most maxSkewMs. Most pairings get marginMs in addition; see [tolerance].
 	maxSkewMs = int64(health.MaxBrokerSkew / time.Millisecond)
-	// A pairing that needs a difference of up to toleratedSkewMs is kept too, unless it explains little. For that,
-	// surviving attempts must account for half of the markers, or for half of longSeries.
+	marginMs  = 750
+	// A pairing that explains longSeries markers is kept even if the clocks would have to differ by toleratedSkewMs.
 	toleratedSkewMs = 10_000
-	longSeries      = 32
+	longSeries      = 16
 	// comparedMs limits the markers whose times are compared. One of the clocks may have been set once in that time.
 	comparedMs = 60_000
 
@@ -115,7 +116,7 @@ func (t trail) hasWholeSeries() bool { return len(t.series()) < len(t.markers) }
 func (t trail) hasLongSeries() bool {
 	series := t.series()
 	n := len(series)
-	return n >= longSeries || series[0].Time-series[n-1].Time > toleratedSkewMs
+	return n >= 2*longSeries || series[0].Time-series[n-1].Time > toleratedSkewMs
 }
 
 // beginsEpoch reports whether the series, which must not be empty, has all markers of its producer epoch.
@@ -236,12 +237,20 @@ func mayHaveWritten(attempts []*attempt, series []Marker, lost int) bool {
 		least, most := last.clockDifference(series[lost])
 		skew = max(skew, least, -most)
 	}
-	if skew > toleratedSkewMs {
-		return false
-	}
+	return skew <= tolerance(len(series)-lost, len(series)) && haveSameRhythm(attempts, series[lost:])
+}
 
-	explainsEnough := len(series)-lost >= min(len(series), longSeries)/2
-	return (skew <= maxSkewMs || explainsEnough) && haveSameRhythm(attempts, series[lost:])
+// tolerance returns how far the clocks may differ, in milliseconds, for a pairing in which surviving attempts explain
+// some of the markers. The more they explain, the likelier is a wrong clock than a coincidence. A few markers fit any
+// steady producer, so a large tolerance for them would abort many committed transactions.
+func tolerance(explained, markers int) int64 {
+	switch {
+	case explained >= longSeries:
+		return toleratedSkewMs
+	case explained >= markers/2:
+		return maxSkewMs + marginMs
+	}
+	return maxSkewMs
 }
 
 // haveSameRhythm pairs the last attempt with the first marker, and so on. It reports whether all pairs agree in their
