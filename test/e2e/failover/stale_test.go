@@ -115,7 +115,7 @@ func (s sites) subscribeByPattern(name, pattern string) {
 
 // The coordinator's log ends with its decision to commit the first transaction, while the topic has the third one open.
 // Kafka 3.9 gives them all the same producer epoch.
-func TestAPendingCommitPublishesNoLaterTransaction(t *testing.T) {
+func TestTheCoordinatorsLogEndsWithAnEarlierCommit(t *testing.T) {
 	tier.Shard(t, "failover")
 	const afterFirstPrepare = 3 // the log begins with the states Empty, Ongoing and PrepareCommit
 	s := startSites(t, versions.KRaft, "3.9.2")
