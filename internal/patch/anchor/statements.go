@@ -41,7 +41,8 @@ func (f sourceFile) code(in span) codeLines {
 		if strings.ContainsAny(line, `"'/`) {
 			line, _, inComment = strings.Cut(literalOrComment.ReplaceAllStringFunc(line, blankOut), "/*")
 		}
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			code = append(code, line)
 		}
 	}
