@@ -287,8 +287,8 @@ func (d *drill) checkEachOnce() error {
 	d.settle()
 	for p, former := range d.formerLeaders {
 		values := valuesOf(d.cluster.Records(p.Topic, p.Index, d.cluster.Partition(p.Topic, p.Index).Leader))
-		duplicates := lo.Without(lo.FindDuplicates(d.readable(p)), d.copiedEarlier...)
-		if !lo.Every(values, former) || len(duplicates) > 0 {
+		once := lo.Without(d.readable(p), d.copiedEarlier...)
+		if !lo.Every(values, former) || len(lo.Uniq(once)) < len(once) {
 			return fmt.Errorf("%w: %s has %.20q, and its former leader had %.20q", ErrWrongCopy, p, values, former)
 		}
 	}
