@@ -127,7 +127,7 @@ func (f *editedFile) removeBraces() {
 			continue
 		}
 
-		// These are the indexes of the lines in the braces, to which that of the comment is added.
+		// order lists the indexes of the lines in the braces. The comment's index is inserted below.
 		var order []int
 		inner := indentOf(f.lines[at+2])
 		for i := at + 2; i < at+2+count; i++ {

@@ -86,7 +86,7 @@ func (c Clocks) Warnings() []string {
 }
 
 // MaxBrokerSkew is how far the brokers' clocks may differ. To find the outcome of a transaction that has lost its
-// marker, a recovery compares the timestamps of its coordinator with those of its partitions' leaders.
+// marker, a recovery compares timestamps from the coordinator and from the partitions' leaders.
 const MaxBrokerSkew = time.Second
 
 // BrokerClockWarnings returns a warning if the clocks of two brokers certainly differ by more than half of

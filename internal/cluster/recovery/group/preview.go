@@ -68,7 +68,7 @@ func (r Repair) Preview(ctx context.Context, search txn.Search, except []string)
 // loggedGroups is the content of one partition of [OffsetsTopic].
 type loggedGroups struct {
 	commits Commits
-	// members has an entry for each group that has ever had consumers. The second key is the member ID.
+	// members is keyed by group and member ID. A group keeps its entry after its last consumer has left.
 	members map[string]map[string]loggedMember
 }
 

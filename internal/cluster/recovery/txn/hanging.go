@@ -178,7 +178,7 @@ func (s Search) Find(ctx context.Context, partitions []kafka.PartitionID) ([]Ope
 	}
 	byProducer := lo.PartitionBy(pointers, func(o *Open) int64 { return o.ProducerID })
 	err = concurrently(ctx, byProducer, func(ctx context.Context, own []*Open) error {
-		// A coordinator gives up all markers of a transaction once a leader has rejected one.
+		// If a leader rejects one marker, the coordinator cancels the transaction's other markers.
 		if slices.ContainsFunc(own, func(o *Open) bool { return o.Stuck != "" }) {
 			for _, o := range own {
 				o.Hanging = o.Hanging || !o.IsEmpty()

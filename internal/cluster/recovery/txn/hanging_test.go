@@ -141,7 +141,7 @@ func TestATransactionThatWasCompactedAwayLendsNoOutcome(t *testing.T) {
 	run(t, "the cleaner has removed the record and the marker of b", func(c *cluster) {
 		for _, value := range []string{"a", "b"} {
 			c.commit(value)
-			time.Sleep(48 * time.Hour)
+			time.Sleep(48 * time.Hour) // on the fake clock
 		}
 		c.abort("c")
 		c.lose("orders", 1)
@@ -164,7 +164,7 @@ func TestATransactionThatWasCompactedAwayLendsNoOutcome(t *testing.T) {
 	})
 }
 
-// A coordinator gives up all markers of a transaction once a leader has rejected one.
+// If a leader rejects one marker, the coordinator cancels the transaction's other markers.
 func TestTheTransactionOfAStuckCoordinatorHangs(t *testing.T) {
 	run(t, "orders has seen later epochs", func(c *cluster) {
 		c.CreateTopic("credits", 1, []int32{1})

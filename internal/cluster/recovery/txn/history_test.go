@@ -84,7 +84,7 @@ var dataTopics = []string{"orders", "credits"}
 
 // history is what has survived of a producer's transactions. The value of each record is the index of its transaction.
 type history struct {
-	// logs has the batches of each topic. Those below its offset in starts have been deleted.
+	// logs maps each topic to its batches, and starts to its log start offset.
 	logs   map[string][]recordbatch.Batch
 	starts map[string]int64
 	// elected is set for a topic whose leader was lost.
@@ -311,7 +311,7 @@ func (h history) repair(c *cluster) (v verdict) {
 	c.Heal()
 	_, err = txn.Fence(c.t.Context(), c.client, c.search().Snapshot, producers, time.Second)
 	require.NoError(c.t, err)
-	time.Sleep(time.Hour) // a transaction that no loss has affected times out
+	time.Sleep(time.Hour) // on the fake clock, until a transaction that no loss has affected times out
 
 	v.hadOpen = slices.ContainsFunc(open, func(o txn.Open) bool { return !o.IsEmpty() })
 	v.named = slices.ContainsFunc(open, txn.Open.MayBeTorn)
