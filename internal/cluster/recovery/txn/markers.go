@@ -190,8 +190,8 @@ func (s Search) readTrail(
 }
 
 // writers returns the index of each attempt that may have written the newest marker of the trail. An index beyond the
-// end stands for an attempt that the coordinator has lost, and -1 for one that compaction has removed. The attempts must
-// share a producer epoch and include the trail's partition. There must be at least one.
+// end stands for an attempt that the coordinator has lost, and -1 for one that compaction has removed. The attempts
+// must share a producer epoch and include the trail's partition. There must be at least one.
 func (h *history) writers(t trail, attempts []*attempt) (indexes []int) {
 	series, isComplete := t.series(), h.isCompleteFor(attempts[0].epoch)
 	fits := func(attempts []*attempt, lost int) bool {
