@@ -164,6 +164,9 @@ type delivery struct {
 	done []TopicPartition
 	// canceled is set once a leader has rejected a marker as outdated.
 	canceled bool
+	// parkedOn is the broker that has failed to record the completion, or none. Kafka retries that only after the broker
+	// has sent another marker.
+	parkedOn int32
 }
 
 // coordinateTransactions lets all coordinators send pending markers and abort expired transactions.
@@ -207,7 +210,7 @@ func (l leader) coordinate() {
 // complete sends the markers that are still due, and then records that the transaction has ended.
 func (l leader) complete(t transaction) {
 	key := decision{record: t.record, coordinatorEpoch: l.LeaderEpoch}
-	progress := cmp.Or(l.view.deliveries[key], &delivery{})
+	progress := cmp.Or(l.view.deliveries[key], &delivery{parkedOn: none})
 	l.view.deliveries[key] = progress
 	m := marker{commit: t.State == kmsg.TransactionStatePrepareCommit, coordinatorEpoch: l.LeaderEpoch}
 	for _, name := range t.partitions() {
@@ -229,18 +232,25 @@ func (l leader) complete(t transaction) {
 		switch destination.appendMarker(t.producer(), m) {
 		case nil:
 			progress.done = append(progress.done, name)
+			for _, other := range l.view.deliveries {
+				if other.parkedOn == l.Leader {
+					other.parkedOn = none
+				}
+			}
 		case kerr.InvalidProducerEpoch, kerr.TransactionCoordinatorFenced:
 			progress.canceled = true
 		}
 	}
-	if len(progress.done) < len(t.partitions()) {
+	if len(progress.done) < len(t.partitions()) || progress.parkedOn != none {
 		return
 	}
 	t.Topics = nil // as TransactionMetadata.prepareComplete does
+	completed := kmsg.TransactionStateCompleteAbort
 	if m.commit {
-		_ = l.transition(t, kmsg.TransactionStateCompleteCommit)
-	} else {
-		_ = l.transition(t, kmsg.TransactionStateCompleteAbort)
+		completed = kmsg.TransactionStateCompleteCommit
+	}
+	if l.transition(t, completed) != nil {
+		progress.parkedOn = l.Leader
 	}
 }
 

@@ -103,6 +103,22 @@ func TestFencingCoversTheEpochsThatWereLost(t *testing.T) {
 	}
 }
 
+// A coordinator that fails to record a completion does not try again by itself.
+func TestANewCoordinatorWritesNoMarkerUntilItCanRecordTheCompletion(t *testing.T) {
+	withSites(t, func(c *sites) {
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "payments"})
+		c.publish(producer, "paid")
+		c.killEast()
+		for _, broker := range []int32{3, 4} { // the log now ends with the decision
+			c.Truncate(fakekafka.TransactionsTopic, 0, broker, c.LogEnd(fakekafka.TransactionsTopic, 0, broker)-1)
+		}
+		c.PauseTopics(4, fakekafka.TransactionsTopic)
+		time.AfterFunc(10*time.Second, func() { c.Resume(4) }) // on the fake clock
+
+		assert.Equal(c.t, []string{"payments"}, c.run(toWest(fenced)).Fenced)
+	})
+}
+
 func TestASurvivingCoordinatorIsFencedBeforeTheElections(t *testing.T) {
 	for n, killed := int32(1), true; killed; n++ {
 		withSites(t, func(c *sites) {
