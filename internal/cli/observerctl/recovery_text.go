@@ -159,7 +159,7 @@ func (s *recoveryScreen) printHold(event recovery.Event) {
 }
 
 // skipRisk explains [group.Group.MaySkip].
-const skipRisk = "groups may skip new records, because they use assign(), have no commit, or are rebalancing"
+const skipRisk = "groups may skip new records, because they use assign(), lack a commit, or are rebalancing"
 
 // printf prints a line.
 func (s *recoveryScreen) printf(format string, args ...any) {

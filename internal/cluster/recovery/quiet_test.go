@@ -78,6 +78,7 @@ func TestAGroupWithoutAnyCommitIsOnlyNamed(t *testing.T) {
 	})
 }
 
+// The same records survive if the coordinator has lost the only member that reads the topic, so the group is named.
 func TestATopicThatARunningGroupHasLeftGetsNoCommit(t *testing.T) {
 	withSites(t, func(c *sites) {
 		c.CreateTopic("former", 2, []int32{1, 2, 3, 4})
@@ -90,7 +91,7 @@ func TestATopicThatARunningGroupHasLeftGetsNoCommit(t *testing.T) {
 		for _, change := range c.run(toWest(dryRun)).Groups {
 			assert.NotEqual(c.t, kafka.PartitionID{Topic: "former", Partition: 1}, change.PartitionID)
 		}
-		c.run(toWest(fenced))
+		assert.Equal(c.t, []string{"billing"}, c.run(toWest(fenced)).UnprotectedGroups)
 
 		assert.EqualValues(c.t, -1, c.CommittedOffset("billing", "former", 1))
 		assert.EqualValues(c.t, 0, c.CommittedOffset("billing", orders, 0))

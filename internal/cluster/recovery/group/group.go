@@ -89,7 +89,7 @@ type Group struct {
 	// Subscribed is set if the group has ever had members. Consumers that call assign() are not members.
 	Subscribed bool
 	// MaySkip is set if a repair with [Repair.Start] cannot keep the group from skipping new records. Either its
-	// consumers call assign(), and keep their positions, or it has no commit at all, or its subscription is unknown.
+	// consumers call assign(), and keep their positions, or it has no commit at all, or its subscription is uncertain.
 	MaySkip bool
 	// InTransaction is set if [Repair.Defers] has left its offsets alone.
 	InTransaction bool
@@ -329,25 +329,27 @@ func (r Repair) decide(g *Group, members []Member, commits Commits) {
 }
 
 // addFirstCommits implements [Repair.Start]. A group reads the topics of its members. If those are unknown, it is
-// taken to read the topics in which it has commits. A group without any commit may not want any, and is left alone.
+// taken to read the topics in which it has commits.
+//
+// In two cases, the group may not want the commit, and is only named: it has no commit at all, or no member subscribes
+// to the topic. The coordinator may have lost the member that does.
 func (r Repair) addFirstCommits(g *Group, members []Member, commits Commits) {
 	if !g.Subscribed {
 		g.MaySkip = len(g.Affected) > 0
 		return
 	}
 
-	topics := lo.FlatMap(members, func(m Member, _ int) []string { return m.topics })
-	g.MaySkip = len(topics) == 0 && (len(members) > 0 || len(commits) == 0)
-	if len(topics) == 0 {
-		topics = lo.Map(lo.Keys(commits), func(key Key, _ int) string { return key.Topic })
-	}
+	subscribed := lo.FlatMap(members, func(m Member, _ int) []string { return m.topics })
+	committed := lo.Map(lo.Keys(commits), func(key Key, _ int) string { return key.Topic })
+	g.MaySkip = len(subscribed) == 0 && (len(members) > 0 || len(commits) == 0)
 
-	for _, topic := range lo.Uniq(topics) {
+	for _, topic := range lo.Union(subscribed, committed) {
+		isAbandoned := len(subscribed) > 0 && !slices.Contains(subscribed, topic)
 		for _, p := range lo.FromPtr(r.s.Topic(topic)).Partitions {
 			key := Key{Group: g.Name, PartitionID: kafka.PartitionID{Topic: topic, Partition: p.ID}}
 			switch firstLost, affected := r.To(key.PartitionID); {
 			case !affected || lo.HasKey(commits, key) || lo.HasKey(r.pending, key):
-			case len(commits) == 0:
+			case len(commits) == 0 || isAbandoned:
 				g.MaySkip = true
 			default:
 				start := r.Start(key.PartitionID)
