@@ -178,27 +178,35 @@ func admitReads(
 	return absent, store.SaveHold(ctx)
 }
 
-// resumeOffsets returns the first offset at which each new leader may differ from what consumers have read. It omits
-// Kafka's internal topics.
+// resumeOffsets returns the offset to which consumers must seek back in each partition that has got a new leader,
+// except in Kafka's internal topics. A consumer may have read any of the partition's former logs, so that is the lowest
+// offset at which one of them differs from the new leader's.
 func resumeOffsets(s *kafka.Snapshot, plan *plan, stored *state.State, settled state.Settled) (resume state.Offsets) {
 	firstLost := state.FirstLostOffsets(plan.before, settled)
 	for t, p := range s.Partitions() {
 		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
-		truncatedAt, truncated := stored.TruncationOffsets.Get(id)
-		electedEarlier := plan.resuming && truncated && !slices.Contains(stored.Brokers, p.Leader)
-		if !plan.elects(id) && !electedEarlier || textutil.IsInternal(t.Name) {
+		winnerEnd, isTruncated := stored.TruncationOffsets.Get(id)
+		// The leader is new if it was online when the interrupted run planned the election.
+		electedEarlier := plan.resuming && isTruncated && !slices.Contains(stored.Brokers, p.Leader)
+		hasNewLeader := plan.elects(id) || electedEarlier
+		if !hasNewLeader || textutil.IsInternal(t.Name) {
 			continue
 		}
 
-		// If the winner never followed the leader of an earlier election, the two logs differ from that election's offset
-		// on, which may be below the winner's log end offset.
+		// 1. The old leader's log continues where the winner's ended.
+		resume.Set(id, winnerEnd)
+
+		// 2. The leader of an earlier failover, which the winner never followed, differs from that failover's offset on.
 		epoch, _ := stored.Epochs.Get(id)
-		resume.Set(id, min(truncatedAt, stored.Failovers.LostFrom(t, p.ID, int32(epoch))))
+		resume.Lower(id, stored.Failovers.LostFrom(t, p.ID, int32(epoch)))
+
+		// 3. This recovery may have found a lower offset before.
 		if offset, found := stored.Resume.Get(id); found {
 			resume.Lower(id, offset)
 		}
 
-		// If an interrupted run planned the election, Kafka may since have elected a replica with a shorter log.
+		// 4. Since the interrupted run, Kafka may have elected a shorter log than the planned one. The records that are
+		// missing from it are in a diverged replica, or in a saved file.
 		if offset, found := firstLost.Get(id); found && !plan.elects(id) {
 			resume.Lower(id, offset)
 		}
