@@ -34,7 +34,7 @@ regenerate:
 relock: build
 	ci/relock $(TOOL)
 
-## matrix: build and verify every target, and compare it with outputs.lock; fails if an entry is missing. Needs JDK 17
+## matrix: build and verify every target, and compare it with outputs.lock; fails if a required entry is missing. Needs JDK 17
 matrix: build
 	$(TOOL) sentinel --require-locked --out bin/matrix $(ARGS)
 
@@ -52,11 +52,11 @@ drills:
 
 # The steps of 'make evidence', as defined in test/evidence/inventory/required.go. Each step skips existing results.
 
-## evidence-lock: build the targets that are missing from outputs.lock for the current patch, and add them. Needs JDK 17
+## evidence-lock: build the required targets that are missing from outputs.lock for the current patch, and add them. Needs JDK 17
 evidence-lock: build-lab
 	$(LAB) lock
 
-## evidence-matrix: run all fault scenarios on 4.1.0; likewise evidence-minimal, evidence-zookeeper and evidence-soak
+## evidence-matrix: run all fault scenarios on 4.1.0; likewise evidence-minimal, -watch, -zookeeper and -soak
 evidence-%: build-lab
 	$(ON_TMPFS) $(LAB) record $* --out "$(EVIDENCE)"
 
@@ -65,7 +65,7 @@ mutation:
 	$(LONG_TEST) -run HookMutants ./test/patch -update $(ARGS)
 	$(MAKE) regenerate GO_COMMAND=$(GO)
 
-## upstream-tests: upstream's own tests of every patched file, on patched jars; writes evidence/ (ARGS=-every-release)
+## upstream-tests: upstream's own tests of every patched file, on both profiles; writes evidence/ (ARGS=-every-release)
 upstream-tests:
 	$(LONG_TEST) -run 'UpstreamSuite$$' ./test/patch -update $(ARGS)
 	$(MAKE) regenerate GO_COMMAND=$(GO)

@@ -1,7 +1,10 @@
 package pipeline_test
 
 import (
+	"bytes"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/samber/lo"
@@ -42,18 +45,64 @@ func newLockFixture(t *testing.T) lockFixture {
 		pipeline: pipeline.Pipeline{Upstream: client, Catalog: catalog, Log: log},
 		targets:  targets,
 		outputs:  outputs,
-		current:  outputs.ForCatalog(catalog.Digest()),
+		current:  outputs.Current(catalog, targets),
 	}
 }
 
-func TestOutputsLockHasEveryTarget(t *testing.T) {
+func TestOutputsLockHasTheRequiredTargets(t *testing.T) {
 	f := newLockFixture(t)
 	for _, target := range f.targets {
-		assert.NotEmpty(t, f.outputs.Targets[target.String()], "outputs.lock lacks %s; run 'make relock'", target)
+		if bundle.MustBeLocked(target) {
+			assert.NotEmpty(t, f.outputs.Targets[target.String()], "outputs.lock lacks %s; run 'make evidence-lock'", target)
+		}
 	}
 	// Only these two targets must always be current. The others may be stale between releases of this project.
 	for _, target := range []string{"4.1.0-kraft-full", "3.9.2-both-full"} {
 		assert.NotEmpty(t, f.current.Targets[target], "the patch has changed since %s was locked; run 'make update'", target)
+	}
+}
+
+func TestWhichTargetsMustBeLocked(t *testing.T) {
+	targets := lo.KeyBy(newLockFixture(t).targets, versions.Target.String)
+	for name, want := range map[string]bool{
+		"3.6.2-both-minimal":           true,
+		"4.3.1-kraft-full":             true,
+		"3.7.1-kraft-minimal":          true,
+		"3.9.1-zk-full":                true,
+		"3.9.2-zk-minimal":             false,
+		"3.7.1-both-scala2.12-minimal": false,
+		"3.7.1-zk-scala2.12-minimal":   false,
+	} {
+		assert.Equal(t, want, bundle.MustBeLocked(targets[name]), name)
+	}
+}
+
+// Each case adds a comment to one file of the patch, and lists the targets whose entries become stale.
+func TestAChangeOutdatesOnlyTheTargetsThatItAffects(t *testing.T) {
+	f := newLockFixture(t)
+	names := []string{"3.9.2-both-full", "3.9.2-both-minimal", "4.1.0-kraft-full", "4.1.0-kraft-minimal"}
+	require.Subset(t, lo.Keys(f.current.Targets), names, "run 'make update'")
+	for _, tc := range []struct {
+		name, file string
+		want       []string
+	}{
+		{"a class of the full profile", "patches/metadata/ObserverHold.java", []string{names[0], names[2]}},
+		{"a hunk of the full profile", "patches/core/TransactionCoordinator.scala", []string{names[0], names[2]}},
+		{"a class of both profiles", "patches/metadata/ObserverIds.java", names},
+		{"a hunk for ZooKeeper", "patches/core/KafkaController.scala", names[:2]},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			dir := t.TempDir()
+			require.NoError(t, os.CopyFS(dir, observerpatch.Data()))
+			text, err := os.ReadFile(filepath.Join(dir, tc.file))
+			require.NoError(t, err)
+			text = bytes.ReplaceAll(text, []byte("Observer"), []byte("/* changed */ Observer"))
+			require.NoError(t, os.WriteFile(filepath.Join(dir, tc.file), text, 0o600))
+			changed, err := anchor.ReadCatalog(os.DirFS(dir))
+			require.NoError(t, err)
+
+			assert.Equal(t, tc.want, lo.Without(names, lo.Keys(f.outputs.Current(changed, f.targets).Targets)...))
+		})
 	}
 }
 

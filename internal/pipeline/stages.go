@@ -95,7 +95,7 @@ func (b *Build) applyHunks(context.Context) (err error) {
 		if b.Tree, err = b.Plan.WithConflicts(b.Source.FS, b.config.Catalog); err != nil {
 			return err
 		}
-		b.CatalogDigest = b.config.Catalog.Digest()
+		b.CatalogDigest = b.config.Catalog.DigestFor(b.Target)
 		if b.Diff, err = b.Tree.DiffFile(b.Target, b.Tool); err != nil {
 			return err
 		}

@@ -26,7 +26,7 @@ type Checker struct {
 	// Open returns the sources of a Kafka version, checked against versions.lock.
 	Open SourceFunc
 	// RequireLocked makes the Outputs step fail, instead of being skipped, if the target's entry in outputs.lock is
-	// missing or stale.
+	// missing or stale. It applies only to the targets of [bundle.MustBeLocked].
 	RequireLocked bool
 }
 
@@ -133,6 +133,7 @@ func (c *Checker) checkTarget(ctx context.Context, t versions.Target, tree *sour
 
 	r.Diff = b.PatchDigest
 	if b.Files != nil {
+		r.catalog = b.CatalogDigest
 		r.Jars = b.Locked().Jars
 		r.JDK = b.JDK.Major
 	}
@@ -161,7 +162,7 @@ func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (st
 		}
 		return b.Verdict.Level.String(), nil
 	case Outputs:
-		return "", c.checkOutputs(b.Target.String(), b.Locked())
+		return "", c.checkOutputs(b.Target, b.Locked())
 	default:
 		classes, err := b.VerifyWholeModules(ctx)
 		return fmt.Sprintf("%d classes agree", classes), err
@@ -169,15 +170,15 @@ func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (st
 }
 
 // checkOutputs compares a build with outputs.lock.
-func (c *Checker) checkOutputs(target string, got bundle.LockedOutput) error {
-	want, ok := c.Outputs.Get(target, got.JDK)
+func (c *Checker) checkOutputs(target versions.Target, got bundle.LockedOutput) error {
+	want, ok := c.Outputs.Get(target.String(), got.JDK)
 	switch {
 	case !ok:
-		return c.unlocked(fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK))
+		return c.unlocked(target, fmt.Sprintf("%s is not in %s for JDK %d", target, bundle.OutputsFile, got.JDK))
 	case want.SamePatch(got):
-		// This target's patch is unchanged, so its jars can be compared even if the patch for other targets has changed.
+		// The diff is unchanged, so the jars can be compared even if an anchor has changed.
 	case want.Catalog != got.Catalog || want.Generation != got.Generation:
-		return c.unlocked(fmt.Sprintf("%s is stale in %s: the patch has changed since it was locked",
+		return c.unlocked(target, fmt.Sprintf("%s is stale in %s: the patch has changed since it was locked",
 			target, bundle.OutputsFile))
 	default:
 		return errkind.Integrity.Errorf("%s: %s records the diff %s, but the same patches/ and anchors/ now yield %s; "+
@@ -185,13 +186,13 @@ func (c *Checker) checkOutputs(target string, got bundle.LockedOutput) error {
 			target, bundle.OutputsFile, short(want.Diff), short(got.Diff))
 	}
 
-	_, err := c.Outputs.Check(target, got)
+	_, err := c.Outputs.Check(target.String(), got)
 	return err
 }
 
 // unlocked returns the error that fails or skips the Outputs step when outputs.lock has no usable entry.
-func (c *Checker) unlocked(reason string) error {
-	if c.RequireLocked {
+func (c *Checker) unlocked(target versions.Target, reason string) error {
+	if c.RequireLocked && bundle.MustBeLocked(target) {
 		return errkind.Integrity.Errorf("%s; select a locked JDK with --jdk, or run 'make relock'", reason)
 	}
 	return &skipError{reason}

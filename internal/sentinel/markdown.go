@@ -125,7 +125,7 @@ func (r Report) Markdown() []byte {
 
 	if names := r.notCompared(); len(names) > 0 {
 		fmt.Fprintf(&b, "\n## Not compared with outputs.lock\n\nThe lock has no digests for this patch and JDK: %s. "+
-			"That is normal between releases; `make relock` adds them.\n", strings.Join(names, ", "))
+			"That is normal between releases, and for optional targets; `make relock` adds them.\n", strings.Join(names, ", "))
 	}
 	if len(r.Targets) > 0 {
 		fmt.Fprintf(&b, "\n## Targets\n\n%s\n", r.targetTable())

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework/maventest"
 )
 
 // The Outputs step compares a build with its entry in outputs.lock, and is skipped if the entry does not apply to the
@@ -14,6 +16,8 @@ import (
 func TestCheckerOutputs(t *testing.T) {
 	locked := bundle.LockedOutput{JDK: 17, Generation: 1, Catalog: "c", Diff: "d", Jars: map[string]string{"a.jar": "j"}}
 	outputs := bundle.Outputs{Targets: map[string][]bundle.LockedOutput{"4.1.0-kraft-full": {locked}}}
+	target := maventest.Target(t, "4.1.0")
+	target.Profile = versions.Full
 	otherJars := map[string]string{"a.jar": "k"}
 	for _, tc := range []struct {
 		name   string
@@ -33,9 +37,9 @@ func TestCheckerOutputs(t *testing.T) {
 		},
 		{name: "another JDK", change: func(l *bundle.LockedOutput) { l.JDK = 21 }, want: Skipped},
 		{name: "another generation", change: func(l *bundle.LockedOutput) { l.Generation = 2 }, want: Skipped},
-		{name: "a hunk for other targets changed", change: func(l *bundle.LockedOutput) { l.Catalog = "e" }, want: Passed},
+		{name: "an anchor changed", change: func(l *bundle.LockedOutput) { l.Catalog = "e" }, want: Passed},
 		{
-			name: "a hunk for other targets changed, and so did the jars",
+			name: "an anchor changed, and so did the jars",
 			change: func(l *bundle.LockedOutput) {
 				l.Catalog = "e"
 				l.Jars = otherJars
@@ -43,7 +47,7 @@ func TestCheckerOutputs(t *testing.T) {
 			want: IntegrityFailed,
 		},
 		{
-			name: "a hunk for this target changed",
+			name: "a hunk changed",
 			change: func(l *bundle.LockedOutput) {
 				l.Catalog = "e"
 				l.Diff = "e"
@@ -57,7 +61,7 @@ func TestCheckerOutputs(t *testing.T) {
 			status := func(requireLocked bool) Status {
 				c := Checker{Steps: []Step{Outputs}, Outputs: outputs, RequireLocked: requireLocked}
 				var r Result
-				c.run(&r, Outputs, func() (string, error) { return "", c.checkOutputs("4.1.0-kraft-full", built) })
+				c.run(&r, Outputs, func() (string, error) { return "", c.checkOutputs(target, built) })
 				return r.Steps[0].Status
 			}
 			assert.Equal(t, tc.want, status(false))
@@ -68,4 +72,12 @@ func TestCheckerOutputs(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAnOptionalTargetNeedNotBeLocked(t *testing.T) {
+	target := maventest.Target(t, "3.9.2")
+	target.Scala = "2.12"
+	c := Checker{RequireLocked: true}
+
+	assert.ErrorAs(t, c.checkOutputs(target, bundle.LockedOutput{JDK: 17}), new(*skipError))
 }

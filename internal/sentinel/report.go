@@ -109,6 +109,9 @@ type Result struct {
 	JDK int `json:"jdk,omitempty"`
 	// Level is the verification level, such as "identical". It is empty if the jars were not verified.
 	Level string `json:"level,omitempty"`
+
+	// catalog is [bundle.LockedOutput.Catalog].
+	catalog string
 }
 
 // Status returns the most severe status of the steps, and at least Passed.

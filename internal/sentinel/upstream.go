@@ -133,7 +133,7 @@ func AddReleases(ctx context.Context, p *pipeline.Pipeline, dir string, candidat
 			outputs.Put(t.Target, bundle.LockedOutput{
 				JDK:        t.JDK,
 				Generation: versions.Generation,
-				Catalog:    p.Catalog.Digest(),
+				Catalog:    t.catalog,
 				Diff:       t.Diff,
 				Jars:       t.Jars,
 			})

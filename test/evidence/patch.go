@@ -7,8 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/upstream/versions"
 )
 
 // Patch identifies the patch that a result measured on one Kafka version. It uses the same digests as outputs.lock, the
@@ -73,16 +76,17 @@ func (s Staleness) Notice() string {
 // Current describes the jars and diffs that the current patches/ and anchors/ directories produce. It takes their
 // digests from outputs.lock, so it needs neither upstream's sources nor a JDK.
 //
-// After any change to the patch, a target's results count as stale until its entry in outputs.lock is updated, even if
-// the change did not affect that target. The zero value treats all results as stale.
+// After a change to a target's patch, its results count as stale. The zero value treats all results as stale.
 type Current struct {
+	// Required lists the targets that a release must lock.
+	Required []versions.Target
 	// Outputs contains only the entries of outputs.lock that belong to the current patch.
 	Outputs bundle.Outputs
 	// CodeDigest identifies the present Go code. Only [Current.WhyRepeat] uses it, and [ReadCurrent] leaves it empty.
 	CodeDigest string
 }
 
-// ReadCurrent reads outputs.lock, patches/ and anchors/ from the root of data.
+// ReadCurrent reads versions.yaml, outputs.lock, patches/ and anchors/ from the root of data.
 func ReadCurrent(data fs.FS) (Current, error) {
 	catalog, err := anchor.ReadCatalog(data)
 	if err != nil {
@@ -92,7 +96,26 @@ func ReadCurrent(data fs.FS) (Current, error) {
 	if err != nil {
 		return Current{}, err
 	}
-	return Current{Outputs: outputs.ForCatalog(catalog.Digest())}, nil
+	targets, err := allTargets(data)
+	if err != nil {
+		return Current{}, err
+	}
+	required := lo.Filter(targets, func(t versions.Target, _ int) bool { return bundle.MustBeLocked(t) })
+	return Current{Required: required, Outputs: outputs.Current(catalog, targets)}, nil
+}
+
+// allTargets returns a target for every combination of Kafka version in versions.yaml, mode, Scala version and profile.
+func allTargets(data fs.FS) ([]versions.Target, error) {
+	const name = "versions.yaml"
+	text, err := fs.ReadFile(data, name)
+	if err != nil {
+		return nil, err
+	}
+	matrix, err := versions.ReadMatrix(text, name)
+	if err != nil {
+		return nil, err
+	}
+	return matrix.Targets([]string{versions.All}, versions.AllVariants)
 }
 
 // Staleness returns [Fresh] if all measured patches match the current patch. It returns [PatchChanged] if one does not,

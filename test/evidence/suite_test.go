@@ -31,7 +31,8 @@ func TestReusableResults(t *testing.T) {
 			mutation := Mutation{Patches: tested, Results: []MutantResult{{Mutant: Mutant{Release: "4.1.0"}, Origin: origin}}}
 			assert.Len(t, mutation.Reusable(present), tc.reused)
 
-			upstream := UpstreamTests{Patches: tested, Modules: []UpstreamModule{{Release: "4.1.0", Origin: origin}}}
+			module := UpstreamModule{UpstreamRun: UpstreamRun{Release: "4.1.0"}, Origin: origin}
+			upstream := UpstreamTests{Patches: tested, Modules: []UpstreamModule{module}}
 			assert.Len(t, upstream.Reusable(present).Modules, tc.reused)
 			assert.Len(t, upstream.Reusable(present).Patches, tc.reused)
 		})
@@ -51,10 +52,11 @@ func TestAChangeToEitherProfileOutdatesTheMutantsOfAVersion(t *testing.T) {
 func TestPutReplacesTheResultOfAModule(t *testing.T) {
 	tested := Patch{Release: "4.1.0"}
 	var u UpstreamTests
-	u.Put(tested, UpstreamModule{Release: "4.1.0", Module: "core", Broken: true})
-	assert.False(t, u.Passed("4.1.0", "core"))
+	run := UpstreamRun{Release: "4.1.0", Module: "core"}
+	u.Put(tested, UpstreamModule{UpstreamRun: run, Broken: true})
+	assert.False(t, u.Passed(run))
 
-	repeated := UpstreamModule{Release: "4.1.0", Module: "core"}
+	repeated := UpstreamModule{UpstreamRun: run}
 	u.Put(tested, repeated)
 	assert.Equal(t, UpstreamTests{Patches: []Patch{tested}, Modules: []UpstreamModule{repeated}}, u)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/report"
 )
 
@@ -15,10 +16,20 @@ type UpstreamTests struct {
 	Modules []UpstreamModule `json:"modules"`
 }
 
-// UpstreamModule is the result of the tests of one Gradle module in one Kafka version.
+// UpstreamRun selects the tests of one Gradle module, and the patched jars on which they run.
+type UpstreamRun struct {
+	Release string           `json:"release"`
+	Profile versions.Profile `json:"profile"`
+	Module  string           `json:"module"`
+}
+
+func (r UpstreamRun) String() string {
+	return fmt.Sprintf("%s on %s (%s)", r.Module, r.Release, r.Profile)
+}
+
+// UpstreamModule is the result of an [UpstreamRun].
 type UpstreamModule struct {
-	Release string `json:"release"`
-	Module  string `json:"module"`
+	UpstreamRun
 	Origin
 	Classes int `json:"classes"`
 	Tests   int `json:"tests"`
@@ -50,20 +61,18 @@ func (u UpstreamTests) Origins() []Origin {
 	return lo.Map(u.Modules, func(m UpstreamModule, _ int) Origin { return m.Origin })
 }
 
-// Passed reports whether the tests of a module have run on a Kafka version, and the patch broke none of them.
-func (u UpstreamTests) Passed(version, module string) bool {
-	return slices.ContainsFunc(u.Modules, func(m UpstreamModule) bool {
-		return m.Release == version && m.Module == module && !m.Broken
-	})
+// Passed reports whether the tests have run, and the patch broke none of them.
+func (u UpstreamTests) Passed(run UpstreamRun) bool {
+	return slices.ContainsFunc(u.Modules, func(m UpstreamModule) bool { return m.UpstreamRun == run && !m.Broken })
 }
 
-// Put adds the result of a module and the patch that it tested. It replaces an earlier result of that module.
+// Put adds a result and the patch that it tested. It replaces an earlier result of the same run.
 func (u *UpstreamTests) Put(tested Patch, result UpstreamModule) {
-	u.Patches = slices.DeleteFunc(u.Patches, func(p Patch) bool { return p.Release == tested.Release })
-	u.Patches = append(u.Patches, tested)
-	u.Modules = slices.DeleteFunc(u.Modules, func(m UpstreamModule) bool {
-		return m.Release == result.Release && m.Module == result.Module
+	u.Patches = slices.DeleteFunc(u.Patches, func(p Patch) bool {
+		return p.Release == tested.Release && p.Diff == tested.Diff
 	})
+	u.Patches = append(u.Patches, tested)
+	u.Modules = slices.DeleteFunc(u.Modules, func(m UpstreamModule) bool { return m.UpstreamRun == result.UpstreamRun })
 	u.Modules = append(u.Modules, result)
 }
 
@@ -71,14 +80,11 @@ func (u *UpstreamTests) Put(tested Patch, result UpstreamModule) {
 // is still in present.
 func (u UpstreamTests) Reusable(present []Patch) UpstreamTests {
 	unchanged := unchangedVersions(u.Patches, present)
-	patchOf := lo.KeyBy(present, func(p Patch) string { return p.Release })
-	var reusable UpstreamTests
-	for _, m := range u.Modules {
-		if unchanged[m.Release] && m.Commit.Clean() {
-			reusable.Put(patchOf[m.Release], m)
-		}
-	}
-	return reusable
+	modules := lo.Filter(u.Modules, func(m UpstreamModule, _ int) bool { return unchanged[m.Release] && m.Commit.Clean() })
+	patches := lo.Filter(u.Patches, func(p Patch, _ int) bool {
+		return slices.ContainsFunc(modules, func(m UpstreamModule) bool { return m.Release == p.Release })
+	})
+	return UpstreamTests{Patches: patches, Modules: modules}
 }
 
 // Problems implements [Suite].
@@ -86,7 +92,7 @@ func (u UpstreamTests) Problems() []string {
 	var problems []string
 	for _, m := range u.Modules {
 		if m.Broken {
-			problems = append(problems, fmt.Sprintf("the patch breaks tests of %s on %s", m.Module, m.Release))
+			problems = append(problems, "the patch breaks tests of "+m.UpstreamRun.String())
 		}
 	}
 	return problems
@@ -98,17 +104,17 @@ The releases share most of their tests, so the rows do not add up to a number of
 
 func (u UpstreamTests) describe(page *report.Page) {
 	page.Text(upstreamMethod)
-	table := report.NewTable("release", "module", "classes", "tests", "passed on patched jars", "the patch breaks none",
-		"date (UTC)", "commit")
+	table := report.NewTable("release", "profile", "module", "classes", "tests", "passed on patched jars",
+		"the patch breaks none", "date (UTC)", "commit")
 	var notPassed []string
 	for _, m := range u.Modules {
 		unbroken := "yes"
 		if m.Broken {
 			unbroken = "**no**"
 		}
-		table.Row(m.Release, m.Module, m.Classes, m.Tests, m.Tests-len(m.NotPassed), unbroken, m.Date, m.Commit)
+		table.Row(m.Release, m.Profile, m.Module, m.Classes, m.Tests, m.Tests-len(m.NotPassed), unbroken, m.Date, m.Commit)
 		for _, o := range m.NotPassed {
-			notPassed = append(notPassed, fmt.Sprintf("%s %s %s %s", m.Release, o.Class, o.Test, o.Result))
+			notPassed = append(notPassed, fmt.Sprintf("%s (%s) %s %s %s", m.Release, m.Profile, o.Class, o.Test, o.Result))
 		}
 	}
 	page.Table(table)

@@ -26,18 +26,20 @@ import (
 
 var everyRelease = flag.Bool("every-release", false, "run upstream's tests of all versions with pinned test jars")
 
-// Kafka's own tests must pass on the patched jars when no observers are configured. With -update, this test runs all
-// Kafka versions that a release of this project requires, stores the result of each module in evidence/, and skips the
-// modules that have already passed.
+// Kafka's own tests must pass on the jars of both profiles when no observers are configured. With -update, this test
+// runs all Kafka versions that a release of this project requires, stores the result of each module in evidence/, and
+// skips the modules that have already passed.
 func TestUpstreamSuite(t *testing.T) {
 	tier.Shard(t, "upstream")
 	t.Parallel()
 	var record evidence.UpstreamTests
 	commit := beginRecording(t, &record)
-	record = record.Reusable(lo.Map(record.Patches, func(p evidence.Patch, _ int) evidence.Patch {
-		plan, _ := planOf(t, full(p.Release))
-		return testedPatch(t, p.Release, plan)
-	}))
+	var present []evidence.Patch
+	for _, b := range inBothProfiles(lo.Map(record.Patches, func(p evidence.Patch, _ int) string { return p.Release })) {
+		plan, _ := planOf(t, b)
+		present = append(present, testedPatch(t, b.version, plan))
+	}
+	record = record.Reusable(present)
 
 	store := func(t *testing.T) {
 		if golden.Updating() {
@@ -53,20 +55,20 @@ func TestUpstreamSuite(t *testing.T) {
 	case golden.Updating():
 		versions = inventory.UpstreamVersions
 	}
-	for _, version := range versions {
-		stock, in, plan := compileInputs(t, full(version))
-		pending := lo.Reject(in.Modules(), func(m string, _ int) bool { return record.Passed(version, m) })
-		if len(pending) == 0 {
-			t.Logf("%s is already recorded", version)
-			continue
-		}
-		t.Run(version, func(t *testing.T) {
+	for _, b := range inBothProfiles(versions) {
+		t.Run(b.version+"-"+string(b.profile), func(t *testing.T) {
+			stock, in, plan := compileInputs(t, b)
 			patched := withPatchedJars(t, *stock, in)
-			for _, module := range pending {
+			for _, module := range in.Modules() {
+				run := evidence.UpstreamRun{Release: b.version, Profile: b.profile, Module: module}
+				if record.Passed(run) {
+					t.Logf("%s is already recorded", run)
+					continue
+				}
 				t.Run(module, func(t *testing.T) {
-					result := runModule(t, *stock, patched, plan, module)
+					result := runModule(t, *stock, patched, plan, run)
 					result.Origin = evidence.NewOrigin(commit)
-					record.Put(testedPatch(t, version, plan), result)
+					record.Put(testedPatch(t, b.version, plan), result)
 					store(t)
 				})
 			}
@@ -74,31 +76,27 @@ func TestUpstreamSuite(t *testing.T) {
 	}
 }
 
-func TestUpstreamSuiteOnTheMinimalProfile(t *testing.T) {
-	tier.Shard(t, "upstream")
-	t.Parallel()
-	stock, in, plan := compileInputs(t, minimal(brokerVersion))
-	patched := withPatchedJars(t, *stock, in)
-	for _, module := range in.Modules() {
-		t.Run(module, func(t *testing.T) { runModule(t, *stock, patched, plan, module) })
+func inBothProfiles(versions []string) (builds []build) {
+	for _, version := range lo.Uniq(versions) {
+		builds = append(builds, minimal(version), full(version))
 	}
+	return builds
 }
 
 // runModule runs upstream's tests of the files that a plan changes in one module.
-func runModule(t *testing.T, stock, patched harness, plan *patch.Plan, module string) evidence.UpstreamModule {
-	classes := testClasses(t, plan, stock.version, module)
+func runModule(t *testing.T, stock, patched harness, plan *patch.Plan, run evidence.UpstreamRun) evidence.UpstreamModule {
+	classes := testClasses(t, plan, run.Release, run.Module)
 	outcomes := runUpstream(t, patched, classes)
 	notPassed := lo.Reject(outcomes, func(o outcome, _ int) bool { return o.Result == "passed" })
 	t.Logf("%d of %d tests passed in %v", len(outcomes)-len(notPassed), len(outcomes), classes)
 
 	compareWithStock(t, stock, classes, outcomes)
 	return evidence.UpstreamModule{
-		Release:   stock.version,
-		Module:    module,
-		Classes:   len(classes),
-		Tests:     len(outcomes),
-		NotPassed: notPassed,
-		Broken:    t.Failed(),
+		UpstreamRun: run,
+		Classes:     len(classes),
+		Tests:       len(outcomes),
+		NotPassed:   notPassed,
+		Broken:      t.Failed(),
 	}
 }
 

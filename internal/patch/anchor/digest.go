@@ -5,11 +5,27 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+
+	"observer-patch/internal/upstream/versions"
 )
 
-// Digest returns the hex SHA-256 of the files in anchors/ and patches/. It identifies the patch without needing Kafka's
-// sources. For a given target, equal digests imply equal diffs, but different digests can also yield the same diff.
+// Digest returns the hex SHA-256 of the files in anchors/ and patches/.
 func (c *Catalog) Digest() string { return c.digest }
+
+// DigestFor returns the hex SHA-256 of the hooks and classes that a target gets. It identifies the target's patch
+// without needing Kafka's sources: equal digests imply equal diffs. A change that affects only other targets, such as
+// those of the other profile, does not change it.
+func (c *Catalog) DigestFor(t versions.Target) string {
+	sum := sha256.New()
+	for _, f := range c.For(t) {
+		fmt.Fprintf(sum, "%s %q\n", f.Path, f.New)
+		for _, h := range f.Hooks {
+			p := h.PlaceIn(t)
+			fmt.Fprintf(sum, "%s %q %q %s %q %q %t %q\n", h.ID, h.Why, p.In, p.Op, p.Anchor, p.Fragment, p.Braces, p.Body)
+		}
+	}
+	return fmt.Sprintf("%x", sum.Sum(nil))
+}
 
 func digestFiles(fsys fs.FS, s series) (string, error) {
 	sum := sha256.New()

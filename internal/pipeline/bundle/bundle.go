@@ -68,7 +68,7 @@ type Contents struct {
 	// Diff is the content of DiffFile, and PatchDigest the result of [patch.Tree.Digest].
 	Diff        []byte
 	PatchDigest string
-	// CatalogDigest identifies patches/ and anchors/; see [LockedOutput].
+	// CatalogDigest identifies the target's hooks and classes; see [LockedOutput].
 	CatalogDigest string
 
 	Jars []Jar

@@ -11,9 +11,9 @@ import (
 	"github.com/google/renameio/v2"
 
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/upstream/versions"
-
+	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/versions"
 )
 
 // OutputsFile is the name of the lock file that pins build outputs.
@@ -33,8 +33,8 @@ type LockedOutput struct {
 	JDK int `yaml:"jdk"`
 	// Generation is the revision number of the observer patch.
 	Generation int `yaml:"generation"`
-	// Catalog is the digest of the patches/ and anchors/ directories at the time of the build. If it differs from their
-	// current digest, the entry is stale. Unlike Diff, it can be checked without Kafka's sources.
+	// Catalog is [anchor.Catalog.DigestFor] at the time of the build. If that has changed, the entry is stale. Unlike
+	// Diff, it can be checked without Kafka's sources.
 	Catalog string `yaml:"catalog"`
 	// Diff is the SHA-256 of the diff, excluding the header, which contains the tool's version.
 	Diff string `yaml:"diff"`
@@ -42,8 +42,8 @@ type LockedOutput struct {
 	Jars map[string]string `yaml:"jars"`
 }
 
-const outputsHeader = `# Results by target and JDK: SHA-256 of patches/ and anchors/ (catalog), of the diff (without
-# header) and of each changed jar. An entry for another catalog is stale; only a release needs none to be.
+const outputsHeader = `# Results by target and JDK: SHA-256 of the target's hunks and anchors (catalog), of the diff (without
+# header) and of each changed jar. An entry for another catalog is stale. CONTRIBUTING.md says which ones a release needs.
 # Written by "observer-patch apply --update-outputs-lock". A build fails if the same diff and JDK give other jars.
 `
 
@@ -103,22 +103,35 @@ func (o Outputs) Get(target string, jdk int) (LockedOutput, bool) {
 }
 
 // SamePatch reports whether two entries of one target were built from the same patch, in which case the same JDK must
-// produce the same jars. Catalog is ignored, because it also changes when the patch for another target changes.
+// produce the same jars. Catalog is ignored, because a repaired anchor can yield the same diff.
 func (l LockedOutput) SamePatch(other LockedOutput) bool {
 	return l.Generation == other.Generation && l.Diff == other.Diff
 }
 
-// ForCatalog returns the entries that are not stale. digest is the current digest of patches/ and anchors/.
-func (o Outputs) ForCatalog(digest string) Outputs {
+// Current returns the entries of the given targets that are not stale.
+func (o Outputs) Current(catalog *anchor.Catalog, targets []versions.Target) Outputs {
 	current := Outputs{Targets: map[string][]LockedOutput{}}
-	for target, results := range o.Targets {
-		for _, l := range results {
-			if l.Catalog == digest && l.Generation == versions.Generation {
-				current.Targets[target] = append(current.Targets[target], l)
+	for _, target := range targets {
+		name := target.String()
+		for _, l := range o.Targets[name] {
+			if l.Generation == versions.Generation && l.Catalog == catalog.DigestFor(target) {
+				current.Targets[name] = append(current.Targets[name], l)
 			}
 		}
 	}
 	return current
+}
+
+// weeklyTargets are the targets, without their profile, that .github/workflows/sentinel.yml builds from upstream's tags.
+var weeklyTargets = []string{
+	"3.6.2-zk", "3.7.1-zk", "3.8.1-zk", "3.9.1-zk", "3.7.1-kraft", "4.0.0-kraft", "4.1.0-kraft",
+}
+
+// MustBeLocked reports whether a release of this project needs an entry for the target. It does for the default mode
+// and Scala version of every Kafka version, and for the targets of the weekly workflow, in both profiles.
+func MustBeLocked(t versions.Target) bool {
+	isDefault := t.Mode == t.Release.Modes[0] && t.Scala == t.Release.Scala[0]
+	return isDefault || slices.Contains(weeklyTargets, t.WithoutProfile())
 }
 
 // Put records a result, replacing the entry for the same target and JDK. The target's entries for other JDKs get the

@@ -38,13 +38,3 @@ func TestPutLeavesNoStaleResultOfAnotherJDK(t *testing.T) {
 		})
 	}
 }
-
-func TestForCatalogOmitsStaleEntries(t *testing.T) {
-	current := LockedOutput{Generation: versions.Generation, Catalog: "new"}
-	o := Outputs{Targets: map[string][]LockedOutput{
-		"current":        {current},
-		"old hunks":      {{Generation: versions.Generation, Catalog: "old"}},
-		"old generation": {{Generation: versions.Generation - 1, Catalog: "new"}},
-	}}
-	assert.Equal(t, map[string][]LockedOutput{"current": {current}}, o.ForCatalog("new").Targets)
-}

@@ -21,30 +21,29 @@ type Task struct {
 	Command string `json:"command"`
 }
 
-// ReleaseTasks lists the required evidence that is missing or outdated, in the order in which to record it. targets
-// lists the build targets whose digests must be in outputs.lock.
+// ReleaseTasks lists the required evidence that is missing or outdated, in the order in which to record it.
 //
 // Optional results may be old or missing, but any known defect blocks a release. The list therefore also includes every
 // failed run of the current patch, and every experiment in which the current patch violated an invariant. A missed
 // performance target is not a defect, because it depends on the machine.
-func (inv *Inventory) ReleaseTasks(targets []versions.Target) []Task {
+func (inv *Inventory) ReleaseTasks() []Task {
 	// Updating outputs.lock comes first, because a result counts as stale until its target has an entry there.
-	return slices.Concat(inv.lockTasks(targets), inv.failureTasks(), inv.runTasks(), inv.suiteTasks())
+	return slices.Concat(inv.lockTasks(), inv.failureTasks(), inv.runTasks(), inv.suiteTasks())
 }
 
-// Unlocked returns the targets that have no entry in outputs.lock for the current patch and [ReleaseJDK].
-func Unlocked(current evidence.Current, targets []versions.Target) []versions.Target {
-	return lo.Reject(targets, func(t versions.Target, _ int) bool { return current.Locks(t.String(), ReleaseJDK) })
+// Unlocked returns the required targets that have no entry in outputs.lock for the current patch and [ReleaseJDK].
+func Unlocked(current evidence.Current) []versions.Target {
+	return lo.Reject(current.Required, func(t versions.Target, _ int) bool { return current.Locks(t.String(), ReleaseJDK) })
 }
 
-func (inv *Inventory) lockTasks(targets []versions.Target) []Task {
-	unlocked := len(Unlocked(inv.Current, targets))
+func (inv *Inventory) lockTasks() []Task {
+	unlocked, required := len(Unlocked(inv.Current)), len(inv.Current.Required)
 	if unlocked == 0 {
 		return nil
 	}
 	return []Task{{
 		What:    bundle.OutputsFile,
-		Why:     fmt.Sprintf("%d of %d targets are not locked for this patch on JDK %d", unlocked, len(targets), ReleaseJDK),
+		Why:     fmt.Sprintf("%d of %d targets are not locked for this patch on JDK %d", unlocked, required, ReleaseJDK),
 		Command: "make " + lockTarget,
 	}}
 }
@@ -110,11 +109,9 @@ func (inv *Inventory) whyRepeatSuite(name string) string {
 	}
 
 	if upstream, ok := stored.Suite.(*evidence.UpstreamTests); ok {
-		for _, version := range UpstreamVersions {
-			for _, module := range UpstreamModules {
-				if !upstream.Passed(version, module) {
-					return fmt.Sprintf("%s on %s: %s", module, version, evidence.NotRecorded)
-				}
+		for _, want := range UpstreamRuns() {
+			if !upstream.Passed(want) {
+				return fmt.Sprintf("%s: %s", want, evidence.NotRecorded)
 			}
 		}
 	}

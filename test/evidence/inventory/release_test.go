@@ -37,11 +37,8 @@ func newReleaseFixture() *releaseFixture {
 
 	origin := evidence.Origin{Commit: cleanCommit}
 	f.mutation.Results = []evidence.MutantResult{{Outcome: evidence.Killed, Origin: origin}}
-	for _, version := range UpstreamVersions {
-		for _, module := range UpstreamModules {
-			f.upstream.Put(evidence.Patch{Release: version},
-				evidence.UpstreamModule{Release: version, Module: module, Origin: origin})
-		}
+	for _, run := range UpstreamRuns() {
+		f.upstream.Put(evidence.Patch{Release: run.Release}, evidence.UpstreamModule{UpstreamRun: run, Origin: origin})
 	}
 	f.Suites = []Suite{{Suite: &f.mutation}, {Suite: &f.upstream}}
 	return f
@@ -165,6 +162,14 @@ func TestReleaseTasks(t *testing.T) {
 			want:   []string{"upstream-tests"},
 		},
 		{
+			name: "upstream's tests ran only on the full profile",
+			change: func(f *releaseFixture) {
+				isMinimal := func(m evidence.UpstreamModule) bool { return m.Profile == versions.Minimal }
+				f.upstream.Modules = slices.DeleteFunc(f.upstream.Modules, isMinimal)
+			},
+			want: []string{"upstream-tests"},
+		},
+		{
 			name:   "the patch breaks one of upstream's tests",
 			change: func(f *releaseFixture) { f.upstream.Modules[0].Broken = true },
 			want:   []string{"upstream-tests"},
@@ -173,6 +178,7 @@ func TestReleaseTasks(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			f := newReleaseFixture()
 			tc.change(f)
+			f.Current.Required = []versions.Target{maventest.Target(t, "4.1.0")}
 
 			var want, got []string
 			for _, target := range tc.want {
@@ -181,7 +187,7 @@ func TestReleaseTasks(t *testing.T) {
 				}
 				want = append(want, target)
 			}
-			for _, task := range f.ReleaseTasks([]versions.Target{maventest.Target(t, "4.1.0")}) {
+			for _, task := range f.ReleaseTasks() {
 				got = append(got, task.Command)
 			}
 			assert.Equal(t, want, got)

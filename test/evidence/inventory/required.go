@@ -15,17 +15,26 @@ import (
 // This file defines the test results (the evidence) that are required to release this project. 'make evidence' records
 // them, and 'observer-lab recheck --fresh' checks them.
 
-// ReleaseJDK is the major version of the JDK for which outputs.lock must contain every target.
+// ReleaseJDK is the major version of the JDK for which outputs.lock must contain every required target.
 const ReleaseJDK = 17
 
 // lockTarget is the make target that adds the missing entries to outputs.lock.
 const lockTarget = "evidence-lock"
 
-// Upstream's tests must pass for each of these modules in each of these Kafka versions.
-var (
-	UpstreamVersions = []string{"3.9.2", "4.1.0"}
-	UpstreamModules  = []string{"metadata", "core"}
-)
+// UpstreamVersions are the Kafka versions whose own tests must pass.
+var UpstreamVersions = []string{"3.9.2", "4.1.0"}
+
+// UpstreamRuns returns the runs of upstream's tests that a release requires.
+func UpstreamRuns() (runs []evidence.UpstreamRun) {
+	for _, profile := range versions.Profiles {
+		for _, version := range UpstreamVersions {
+			for _, module := range []string{"metadata", "core"} {
+				runs = append(runs, evidence.UpstreamRun{Release: version, Profile: profile, Module: module})
+			}
+		}
+	}
+	return runs
+}
 
 // requiredSuites are the long tests whose results a release requires.
 var requiredSuites = []evidence.Suite{evidence.Mutation{}, evidence.UpstreamTests{}}
@@ -49,21 +58,25 @@ func Parts() []Part {
 		return slices.Contains(scenario.Basic, p.Scenario)
 	})
 
-	// The matrix already includes a one-minute soak run with seed 1, so the longer runs use other seeds.
-	var soak []scenario.Plan
+	return []Part{
+		{Name: "minimal", Plans: minimal},
+		{Name: "watch", Plans: longer(minimal, scenario.WatchSoak)},
+		{Name: "matrix", Plans: matrix},
+		{Name: "zookeeper", Plans: zooKeeper},
+		{Name: "soak", Plans: longer(matrix, scenario.Soak)},
+	}
+}
+
+// longer returns two runs of five minutes of a scenario with random faults. The given column already includes a run of
+// one minute with seed 1, so these use other seeds.
+func longer(column []scenario.Plan, id string) (plans []scenario.Plan) {
+	p, _ := lo.Find(column, func(p scenario.Plan) bool { return p.Scenario == id })
 	for _, seed := range []uint64{2, 3} {
-		p, _ := lo.Find(matrix, func(p scenario.Plan) bool { return p.Scenario == scenario.Soak })
 		p.Seed = seed
 		p.Seconds = 300
-		soak = append(soak, p)
+		plans = append(plans, p)
 	}
-
-	return []Part{
-		{Name: "matrix", Plans: matrix},
-		{Name: "minimal", Plans: minimal},
-		{Name: "zookeeper", Plans: zooKeeper},
-		{Name: "soak", Plans: soak},
-	}
+	return plans
 }
 
 // MakeTargets returns the make targets that record the required evidence, in the order in which to run them.

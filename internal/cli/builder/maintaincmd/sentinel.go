@@ -91,7 +91,7 @@ meant for a scheduled CI job. It runs these steps, and stops after the step give
 	f.StringVar(&sel.Profile, "profile", versions.All, "minimal, full or all")
 	f.StringVar(&shard, "shard", "", "run only shard i of n (\"2/6\"), for parallel CI jobs")
 	f.IntVar(&jobs, "jobs", 0, "Kafka versions to check concurrently; default: the number of CPUs, halved when building")
-	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock has no digests for a build")
+	f.BoolVar(&s.requireLocked, "require-locked", false, "fail if outputs.lock lacks a target that a release must lock")
 	f.BoolVar(&add, "add", false, "first write the missing digests into versions.lock in the --data directory")
 	s.src.AddDownloadFlags(f)
 	s.addFlags(cmd, sentinel.Outputs)

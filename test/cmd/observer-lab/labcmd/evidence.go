@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/spf13/cobra"
@@ -13,7 +12,6 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence"
 	"observer-patch/test/evidence/inventory"
 	"observer-patch/test/evidence/worktree"
@@ -135,11 +133,7 @@ func (o *recheckOptions) requireFresh(env *cmdutil.Env, inv *inventory.Inventory
 	if CodeDigest == "" {
 		return errNoCodeDigest
 	}
-	targets, err := allTargets(env.Data)
-	if err != nil {
-		return err
-	}
-	tasks := inv.ReleaseTasks(targets)
+	tasks := inv.ReleaseTasks()
 	// The evidence was compared with this binary's code. A release is built from HEAD, so the comparison is only valid if
 	// this binary was also built without uncommitted changes.
 	if commit := worktree.Commit(env.Version); !commit.Clean() {
@@ -156,20 +150,6 @@ func (o *recheckOptions) requireFresh(env *cmdutil.Env, inv *inventory.Inventory
 	})
 	return errors.Join(printErr,
 		errors.New("the evidence is not sufficient for a release; follow the steps above, then run 'make update'"))
-}
-
-// allTargets returns a target for every combination of Kafka version in versions.yaml, mode, Scala version and profile.
-func allTargets(data fs.FS) ([]versions.Target, error) {
-	const name = "versions.yaml"
-	text, err := fs.ReadFile(data, name)
-	if err != nil {
-		return nil, err
-	}
-	matrix, err := versions.ReadMatrix(text, name)
-	if err != nil {
-		return nil, err
-	}
-	return matrix.Targets([]string{versions.All}, versions.AllVariants)
 }
 
 // newEvents returns the events command.

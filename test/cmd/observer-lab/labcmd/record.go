@@ -110,8 +110,8 @@ func newLock(env *cmdutil.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "lock",
 		Short: "Add the targets that a release requires to outputs.lock",
-		Long: `Build the targets that have no entry in outputs.lock for the current patch, and add the digests of their jars.
-Run this command in the root of the repository.`,
+		Long: `Build the required targets that have no entry in outputs.lock for the current patch, and add the digests of
+their jars. Run this command in the root of the repository.`,
 		Example: "  observer-lab lock",
 		Args:    cobra.NoArgs,
 		RunE:    func(cmd *cobra.Command, _ []string) error { return lock(cmd.Context(), env) },
@@ -122,10 +122,6 @@ func lock(ctx context.Context, env *cmdutil.Env) error {
 	// This is the first step of 'make evidence'. Report uncommitted changes now, rather than in a step an hour later.
 	if err := worktree.Commit(env.Version).RequireClean(); err != nil {
 		return errkind.Refused.Wrap(err)
-	}
-	targets, err := allTargets(env.Data)
-	if err != nil {
-		return err
 	}
 	dist, err := os.MkdirTemp("", "observer-patch-lock-")
 	if err != nil {
@@ -139,23 +135,23 @@ func lock(ctx context.Context, env *cmdutil.Env) error {
 		if err != nil {
 			return fmt.Errorf("%w; run this command in the root of the repository", err)
 		}
-		unlocked := inventory.Unlocked(current, targets)
+		unlocked := inventory.Unlocked(current)
 		if len(unlocked) == 0 {
-			fmt.Fprintf(env.Err, "All %d targets are locked for the present patch.\n", len(targets))
+			fmt.Fprintf(env.Err, "All %d required targets are locked for the present patch.\n", len(current.Required))
 			return nil
 		}
 
-		version := unlocked[0].Release.String()
-		if version == previous {
+		target := unlocked[0]
+		if target.String() == previous {
 			return fmt.Errorf("%s was built, but is still not locked for JDK %d; set JAVA_HOME to a JDK %[2]d",
-				unlocked[0], inventory.ReleaseJDK)
+				target, inventory.ReleaseJDK)
 		}
-		err = apply(ctx, env, version, "--mode", versions.All, "--scala", versions.All, "--profile", versions.All,
-			"--out", dist, "--update-outputs-lock", bundle.OutputsFile)
+		err = apply(ctx, env, target.Release.String(), "--mode", string(target.Mode), "--scala", target.Scala,
+			"--profile", string(target.Profile), "--out", dist, "--update-outputs-lock", bundle.OutputsFile)
 		if err != nil {
 			return err
 		}
-		previous = version
+		previous = target.String()
 	}
 }
 
