@@ -73,91 +73,124 @@ type Protection struct {
 // PlanProtection plans to store the shape of each selected topic, and to give every partition that shape with as few
 // moves as possible. It refuses if too few brokers are online, or if [Moves] refuses. The snapshot must contain all
 // topics.
+//
+// The request can change the brokers' roles too, so the plan is made for the cluster as it will be afterwards:
+//
+//  1. Decide which brokers become observers.
+//  2. For each topic, decide its shape, and then assign brokers to the partitions that lack that shape.
+//  3. Turn the new assignments into moves.
+//  4. Where a full replica is about to become an observer, plan to copy its replacement first.
 func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	out := Protection{Shapes: map[layout.Counts]int{}}
 	topics, err := r.Topics.resolve(s)
 	if err != nil {
 		return out, err
 	}
+
 	if out.Change, err = protectionConfig(s, r); err != nil {
 		return out, err
 	}
-
 	out.Config = maps.Clone(out.Change.Updates)
 	out.Undo = out.Change.Undo
 	after := *s
 	after.Observers = s.Observers.With(out.Config)
-	planner, err := layout.NewPlanner(&after)
+
+	planner, err := r.newPlanner(s, &after)
 	if err != nil {
 		return out, err
 	}
+	var assignments []layout.Assignment
+	var fragile, tiered []string
+	for _, t := range topics {
+		counts, changed, err := r.planTopic(planner, s, &after, t)
+		if err != nil {
+			return out, err
+		}
+		assignments = append(assignments, changed...)
+		out.Topics = append(out.Topics, t.Name)
+		if counts.Observers == 0 {
+			continue
+		}
+		out.Shapes[counts]++
+		if counts.Full <= int(t.MinISR.Value) {
+			fragile = append(fragile, t.Name)
+		}
+		if t.Tiered {
+			tiered = append(tiered, t.Name)
+		}
+	}
+	out.noteSideEffects(fragile, losingReplicas(s, &after, out.Topics), tiered)
 
-	planner.Before = s
-	planner.Prune(s)
+	if out.Moves, err = Moves(&after, assignments); err != nil {
+		return out, err
+	}
+	out.Change.Notes = append(out.Change.Notes, out.promotionWarnings(&after)...)
+
+	if out.Preparation, err = Moves(s, replacements(s, &after, out.Moves)); err != nil {
+		return out, err
+	}
+	return out, out.store(s, planner.Layout)
+}
+
+// newPlanner returns the planner for the cluster after the change of roles.
+func (r ProtectRequest) newPlanner(before, after *kafka.Snapshot) (*layout.Planner, error) {
+	planner, err := layout.NewPlanner(after)
+	if err != nil {
+		return nil, err
+	}
+
+	planner.Before = before
+	planner.Prune(before)
 	// A plan that removes no replica must keep those on brokers that are being drained.
 	planner.Adjust = func(b *layout.Broker) { b.Leaving = b.Leaving && !r.AddOnly }
 	if len(r.Topics.Named) == 0 {
 		planner.SetDefault(layout.Counts{Full: r.Replicas, Observers: r.Count.Value})
 	}
+	return planner, nil
+}
 
-	var assignments []layout.Assignment
-	var fragile, tiered []string
-	for _, t := range topics {
-		isNew := !planner.Has(t)
-		partitions := health.PartitionsOf(s, t)
-		if r.NewOnly {
-			firstNew := planner.Shaped(t)
-			partitions = partitions[firstNew:]
-		}
-
-		shape := r.updateShape(planner, t)
-		counts := shape.Counts()
-		if counts.Full <= int(t.MinISR.Value) && counts.Observers > 0 {
-			fragile = append(fragile, t.Name)
-		}
-		if t.Tiered && counts.Observers > 0 {
-			tiered = append(tiered, t.Name)
-		}
-
-		// Unknown broker roles matter only if the topic has to change. If r.assign fails, check the roles before returning
-		// its error, because an unknown role may be the cause of the failure.
-		changed, err := r.assign(partitions, planner.Pool(t.Name), shape)
-		if isNew || len(changed) > 0 || err != nil {
-			if err := checkRolesKnown(health.PartitionsOf(&after, t)); err != nil {
-				return out, err
-			}
-		}
-		if err != nil {
-			return out, advice.Refusef("%s should be %s (full replicas + observers), but %w. --replicas and --count change "+
-				"these numbers", t.Name, counts, err)
-		}
-
-		assignments = append(assignments, changed...)
-		out.Topics = append(out.Topics, t.Name)
-		if counts.Observers > 0 {
-			out.Shapes[counts]++
-		}
+// planTopic stores a topic's shape in the planner. It returns the shape's counts, and the assignments that must change.
+func (r ProtectRequest) planTopic(
+	planner *layout.Planner, before, after *kafka.Snapshot, t *kafka.Topic,
+) (layout.Counts, []layout.Assignment, error) {
+	isNew := !planner.Has(t)
+	partitions := health.PartitionsOf(before, t)
+	if r.NewOnly {
+		firstNew := planner.Shaped(t)
+		partitions = partitions[firstNew:]
 	}
 
+	shape := r.updateShape(planner, t)
+	counts := shape.Counts()
+	changed, assignErr := r.assign(partitions, planner.Pool(t.Name), shape)
+	if !isNew && len(changed) == 0 && assignErr == nil {
+		return counts, nil, nil // nothing changes, so unknown roles do not matter
+	}
+
+	// This comes before assignErr, because an unknown role may be its cause.
+	if err := checkRolesKnown(health.PartitionsOf(after, t)); err != nil {
+		return counts, nil, err
+	}
+	if assignErr != nil {
+		return counts, nil, advice.Refusef("%s should be %s (full replicas + observers), but %w. --replicas and --count "+
+			"change these numbers", t.Name, counts, assignErr)
+	}
+	return counts, changed, nil
+}
+
+// noteSideEffects warns about topics that have no spare full replica, that lose one although they were not selected, or
+// that use tiered storage.
+func (pr *Protection) noteSideEffects(fragile, unselected, tiered []string) {
 	if len(fragile) > 0 {
-		out.Change.note("There is no spare full replica, so a restart interrupts writes to %s.",
-			textutil.JoinFirst(fragile))
+		pr.Change.note("There is no spare full replica, so a restart interrupts writes to %s.", textutil.JoinFirst(fragile))
 	}
-	if others := losingReplicas(s, &after, out.Topics); len(others) > 0 {
-		out.Change.note("The observer list also applies to %s, whose full replicas on these brokers become observers and "+
-			"are not replaced. Protect all topics to avoid that.", textutil.JoinFirst(others))
+	if len(unselected) > 0 {
+		pr.Change.note("The observer list also applies to %s, whose full replicas on these brokers become observers and "+
+			"are not replaced. Protect all topics to avoid that.", textutil.JoinFirst(unselected))
 	}
 	if len(tiered) > 0 {
-		out.Change.note("%s", advice.TieredRisk(textutil.JoinAnd(tiered)))
+		pr.Change.note("%s", advice.TieredRisk(textutil.JoinAnd(tiered)))
 	}
-	if out.Moves, err = Moves(&after, assignments); err != nil {
-		return out, err
-	}
-	out.Change.Notes = append(out.Change.Notes, out.promotionWarnings(&after)...)
-	if out.Preparation, err = Moves(s, replacements(s, &after, out.Moves)); err != nil {
-		return out, err
-	}
-	return out, out.store(s, planner.Layout)
 }
 
 // promotionWarnings describes the [PromotionLimits] of the protected topics, once their moves are complete.
@@ -200,9 +233,10 @@ func KeepRequestedReplicas(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
 // observer.
 func losingReplicas(before, after *kafka.Snapshot, except []string) (topics []string) {
 	for p := range health.Partitions(before) {
-		demoted := func(broker int32) bool { return !p.IsObserver(broker) && p.Under(after.Observers).IsObserver(broker) }
-		if slices.ContainsFunc(p.Replicas, demoted) {
-			topics = append(topics, p.Topic.Name)
+		for _, broker := range p.Replicas {
+			if !p.IsObserver(broker) && p.Under(after.Observers).IsObserver(broker) {
+				topics = append(topics, p.Topic.Name)
+			}
 		}
 	}
 	return lo.Without(slices.Compact(topics), except...)
@@ -213,9 +247,20 @@ func losingReplicas(before, after *kafka.Snapshot, except []string) (topics []st
 // observer is added yet, because it would join the ISR.
 func replacements(before, after *kafka.Snapshot, moves []Move) (assignments []layout.Assignment) {
 	for _, m := range moves {
-		isListed := func(broker int32, _ int) bool { return after.Listed(m.Topic, broker) }
-		full, observers := lo.Reject(m.To, isListed), lo.Filter(m.From, isListed)
-		demotes := slices.ContainsFunc(observers, func(broker int32) bool { return !before.Listed(m.Topic, broker) })
+		var full, observers []int32 // the future full replicas, and the present replicas that will be observers
+		demotes := false
+		for _, broker := range m.To {
+			if !after.Listed(m.Topic, broker) {
+				full = append(full, broker)
+			}
+		}
+		for _, broker := range m.From {
+			if after.Listed(m.Topic, broker) {
+				observers = append(observers, broker)
+				demotes = demotes || !before.Listed(m.Topic, broker)
+			}
+		}
+
 		if demotes && !lo.Every(before.Partition(m.Topic, m.Partition).ISR, full) {
 			replicas := slices.Concat(full, observers)
 			assignments = append(assignments, layout.Assignment{Topic: m.Topic, Partition: m.Partition, Replicas: replicas})

@@ -252,35 +252,38 @@ func (pol policy) checkDemotion(promotion action) error {
 	return cmp.Or(configUnsettled(pol.s), operate.CheckPatch(pol.s), safety.Refuse(losses))
 }
 
-// canRevert reports whether no partition depends on the promotion any more. It compares each partition with how it
-// would be under the previous settings.
+// canRevert reports whether no partition depends on the promotion any more. It applies the previous settings to each
+// partition in turn. If that takes nothing away from the partition, the partition does not matter. Otherwise, it must
+// be able to do without the promoted broker.
 func canRevert(s *kafka.Snapshot, promotion action) bool {
 	previous := s.Observers.With(promotion.Previous)
 	for now := range health.Partitions(s) {
 		reverted := now.Under(previous)
-		if !losesPromotion(now, reverted) {
-			continue
-		}
-
-		if !now.HasLeader() {
-			// The promotion matters only if the promoted broker can win a clean election.
-			if now.InISR(promotion.Broker) || slices.Contains(now.ELR, promotion.Broker) {
-				return false
-			}
-			continue
-		}
-
-		// The ISR can still include a broker that has failed, so every member must be seen to keep up.
-		for _, broker := range now.ISR {
-			if now.Replica(broker).Condition != health.InSync {
-				return false
-			}
-		}
-		if !now.Topic.MinISR.Known || reverted.AwaitsPromotion() {
+		if losesPromotion(now, reverted) && dependsOn(promotion.Broker, now, reverted) {
 			return false
 		}
 	}
 	return true
+}
+
+// dependsOn reports whether a partition may still need a promoted broker. reverted is the same partition without the
+// promotion. It does in these cases:
+//
+//   - It has no leader, and the promoted broker could win a clean election.
+//   - A member of its ISR is not seen to keep up. Kafka removes a failed broker from the ISR only after a timeout, so
+//     the ISR may be about to shrink.
+//   - Its min.insync.replicas is unknown.
+//   - Without the promotion, it would need one again.
+func dependsOn(promoted int32, now, reverted health.Partition) bool {
+	if !now.HasLeader() {
+		return now.InISR(promoted) || slices.Contains(now.ELR, promoted)
+	}
+	for _, broker := range now.ISR {
+		if now.Replica(broker).Condition != health.InSync {
+			return true
+		}
+	}
+	return !now.Topic.MinISR.Known || reverted.AwaitsPromotion()
 }
 
 // losesPromotion reports whether a change turns one of the partition's full replicas into an observer, or stops its
