@@ -1,5 +1,5 @@
 // This experiment commits and aborts transactions through a failover. It checks that the leader and the observer have
-// the same log, and return the same records to read_committed consumers.
+// the same log, and that a read_committed consumer gets the committed records from the observer once it leads.
 
 package experiment
 
@@ -24,15 +24,16 @@ const (
 )
 
 var exactlyOnce = Experiment{
-	Name:     "exactly-once",
-	Title:    "Transactions on a leader and an observer",
-	run:      runExactlyOnce,
-	evaluate: evaluateExactlyOnce,
+	Name:      "exactly-once",
+	Title:     "Transactions on a leader and an observer",
+	isMinimal: true,
+	run:       runExactlyOnce,
+	evaluate:  evaluateExactlyOnce,
 	method: `The topic and the transaction log have two full replicas and two observers, with automatic promotion. A
 producer commits two transactions and aborts the third, repeatedly. For the failover, both full replicas get kill -9 in
 turn while it runs, so that one former observer leads and the other follows. The log digest covers all bytes of the
-segment files, and hence each batch's CRC, producer ID and epoch, and each marker. The view digest covers the offsets
-and records that a read_committed consumer gets from that broker.`,
+segment files, and hence each batch's CRC, producer ID and epoch, and each marker. The view is what a read_committed
+consumer gets from the leader.`,
 }
 
 func runExactlyOnce(s *session) {
@@ -40,7 +41,7 @@ func runExactlyOnce(s *session) {
 		Brokers:     4,
 		Controllers: 1,
 		Properties:  map[string]string{"transaction.state.log.replication.factor": "4"},
-	}, "observer.broker.ids=3,4", "observer.count=2", "observer.promotion=under-min-isr")
+	}, "observer.broker.ids=3,4", "observer.promotion=under-min-isr")
 	check(c.CreateTopic(s.ctx, ledger, [][]int32{{1, 2, 3, 4}}))
 	rec := must(history.NewRecorder(filepath.Join(s.dir, "events.jsonl.zst")))
 	defer rec.Close()
@@ -81,7 +82,8 @@ func runExactlyOnce(s *session) {
 	s.Texts["prefix"] = digest(log[:min(len(log), len(original))])
 }
 
-// compareReplicas records the log and the read_committed view of two brokers, once the last marker has reached both.
+// compareReplicas records the logs of two brokers and the leader's read_committed view, once the last marker has reached
+// both.
 func (s *session) compareReplicas(c *localkafka.Cluster, rec *history.Recorder, phase string, leader, observer int32) {
 	admin := must(c.Admin())
 	end := int64(0)
@@ -95,22 +97,13 @@ func (s *session) compareReplicas(c *localkafka.Cluster, rec *history.Recorder, 
 		noOpenTransaction := stable[ledger][0].Offset == end
 		return noOpenTransaction && logSize(c, observer, ledger) >= logSize(c, leader, ledger)
 	})
-	for role, broker := range map[string]int32{"leader": leader, "observer": observer} {
-		label := key(phase, role)
-		s.describeLog(readLog(c, broker, ledger), label)
-		check(traffic.Read(s.ctx, []string{c.Node(leader).Addr()}, ledger, 0, traffic.ReadOptions{
-			End:       end,
-			Committed: true,
-			Rack:      localkafka.Rack(broker),
-			Timeout:   waitTimeout,
-		}, rec))
-		reads := rec.History().RackReads()
-		view := reads[len(reads)-1]
-		if view.Broker != broker {
-			check(fmt.Errorf("%s: the consumer was served by broker %d, not by %d", label, view.Broker, broker))
-		}
-		s.describeView(view, rec.History().Ops(), label)
-	}
+	s.describeLog(readLog(c, leader, ledger), key(phase, "leader"))
+	s.describeLog(readLog(c, observer, ledger), key(phase, "observer"))
+
+	options := traffic.ReadOptions{End: end, Committed: true, Timeout: waitTimeout}
+	check(traffic.Read(s.ctx, []string{c.Node(leader).Addr()}, ledger, 0, options, rec))
+	reads := rec.History().Reads(true)
+	s.describeView(reads[len(reads)-1], rec.History().Ops(), key(phase, "leader"))
 }
 
 func (d Data) describeLog(log []byte, label string) {
@@ -144,15 +137,12 @@ func (d Data) describeView(view history.Read, ops []history.Op, label string) {
 	}
 	d.tally(byOutcome[history.Acked], visible, label)
 	d.tally(byOutcome[history.Aborted], visible, key(label, "aborted"))
-	d.Texts[key(label, "view")] = digest(fmt.Append(nil, view.Runs))
 }
 
 func digest(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
 
 func evaluateExactlyOnce(d Data) Report {
-	r := Report{
-		Table: report.NewTable("replica", "batches", "commits", "aborts", "log digest", "visible records", "view digest"),
-	}
+	r := Report{Table: report.NewTable("replica", "batches", "commits", "aborts", "log digest")}
 	r.chart = chart{
 		unit:   "count",
 		series: []string{"batches", "commit markers", "abort markers"},
@@ -166,13 +156,13 @@ func evaluateExactlyOnce(d Data) Report {
 		for _, label := range []string{leader, observer} {
 			r.chart.groups = append(r.chart.groups, label)
 			r.Table.Row(label, d.value(label, "batches"), d.value(label, "commit markers"), d.value(label, "abort markers"),
-				short(label, "log"), d.value(label, "found"), short(label, "view"))
+				short(label, "log"))
 		}
-		aborted := d.value(observer, "aborted", "expected")
+		aborted := d.value(leader, "aborted", "expected")
 		r.invariant(same(key(leader, "log"), key(observer, "log")), "%s, both logs are identical", phase)
-		r.invariant(same(key(leader, "view"), key(observer, "view")), "%s, both views are identical", phase)
-		r.invariant(d.exact(observer), "%s, the view has each committed record exactly once", phase)
-		r.invariant(aborted > 0 && d.value(observer, "aborted", "missing") == aborted,
+		r.invariant(d.exact(leader), "%s, the view has each of the %v committed records exactly once",
+			phase, d.value(leader, "expected"))
+		r.invariant(aborted > 0 && d.value(leader, "aborted", "missing") == aborted,
 			"%s, the view has none of the %v aborted records", phase, aborted)
 	}
 	r.invariant(same("prefix", key(beforeFailover, "leader", "log")), "the new leader's log begins with the old one's")

@@ -83,8 +83,8 @@ var (
 
 // runLatency records milliseconds by link and layout.
 func runLatency(s *session) {
-	c := s.start(localkafka.Spec{Brokers: 5, Controllers: 1, Network: link.To(farObserver, farMember)})
-	s.listObservers(c, farObserver)
+	c := s.start(localkafka.Spec{Brokers: 5, Controllers: 1, Network: link.To(farObserver, farMember)},
+		fmt.Sprint("observer.broker.ids=", farObserver))
 	for _, l := range layouts {
 		check(c.CreateTopic(s.ctx, l.topic, [][]int32{l.replicas}))
 		s.awaitISR(c, l.topic, l.isr...)

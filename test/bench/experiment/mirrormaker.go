@@ -25,10 +25,11 @@ const (
 )
 
 var mirrorMaker = Experiment{
-	Name:     "mirrormaker",
-	Title:    "An observer and MirrorMaker 2 after kill -9",
-	run:      runMirrorMaker,
-	evaluate: evaluateMirrorMaker,
+	Name:      "mirrormaker",
+	Title:     "An observer and MirrorMaker 2 after kill -9",
+	isMinimal: true,
+	run:       runMirrorMaker,
+	evaluate:  evaluateMirrorMaker,
 	method: `An idempotent producer writes distinct records to one partition with two full replicas and an observer. Each
 replicator gets kill -9 once, and is restarted. The observer is killed between the two halves of the writes, and its
 segment files are counted.

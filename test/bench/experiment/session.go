@@ -136,11 +136,6 @@ func (s *session) start(spec localkafka.Spec, defaults ...string) *localkafka.Cl
 	return c
 }
 
-// listObservers writes the observer.ids file of every node, and waits until the running ones have read it.
-func (s *session) listObservers(c *localkafka.Cluster, observers ...int32) {
-	check(framework.SetObserverIDs(s.ctx, c, c.Nodes, observers...))
-}
-
 // startTwoSites starts brokers 1 and 2 in the rack east, and observers 3 and 4 in west, with automatic promotion.
 func (s *session) startTwoSites(settings map[string]string, topic string) *localkafka.Cluster {
 	c := s.start(localkafka.Spec{

@@ -56,6 +56,9 @@ var jvmFlags = []string{"-XX:TieredStopAtLevel=4"}
 // contestants lists the jars of each pair of brokers. The first is the baseline, and the second the control.
 var contestants = []string{framework.StockJars, framework.StockJars, string(versions.Minimal), string(versions.Full)}
 
+// firstPatched is the index of the first contestant with patched jars.
+const firstPatched = 2
+
 // TestProducerThroughput starts new JVMs for each series, because their speed varies between launches. With -update,
 // the result is stored in evidence/.
 func TestProducerThroughput(t *testing.T) {
@@ -204,7 +207,7 @@ func (c cluster) measureAll() map[evidence.ThroughputCase][]speed {
 }
 
 func (c cluster) change(from, to evidence.ThroughputCase) {
-	for i, jars := range contestants {
+	for i := range contestants {
 		if to.Partitions > from.Partitions {
 			c.createTopic("idle", i, to.Partitions-from.Partitions)
 		}
@@ -212,15 +215,11 @@ func (c cluster) change(from, to evidence.ThroughputCase) {
 			_, err := c.Admin.DeleteTopic(c.Context(), topicName("idle", i))
 			require.NoError(c, err)
 		}
-		if to.HasList && !from.HasList && jars == string(versions.Minimal) {
-			nodes := lo.Map(c.pairs[i], func(id int32, _ int) *localkafka.Node { return c.Cluster.Node(id) })
-			require.NoError(c, framework.SetObserverIDs(c.Context(), c.Cluster, nodes, observer))
-		}
 	}
 	if to.HasList && !from.HasList {
 		list := fmt.Sprint(observer)
 		require.NoError(c, c.Cluster.Configure(c.Context(), map[string]*string{"observer.broker.ids": &list}))
-		for _, broker := range c.pairs[slices.Index(contestants, string(versions.Full))] {
+		for _, broker := range slices.Concat(c.pairs[firstPatched:]...) {
 			c.Await("the list is applied", func(t *assert.CollectT) {
 				require.Equal(t, &list, c.Defaults(t, broker)["observer.broker.ids"])
 			})
