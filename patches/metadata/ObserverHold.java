@@ -254,7 +254,7 @@ public final class ObserverHold {
 
     /**
      * With KIP-848, a consumer rejoins in the background, so only its request for the committed offsets shows that the
-     * application has started over. Consumers ask for stable offsets, and monitoring tools do not.
+     * application has started over. Consumers ask for stable offsets, also in committed(); Admin clients do not.
      */
     private void onFetch(OffsetFetchRequestData request, ToIntFunction<String> groupPartition) {
         if (!request.requireStable()) return;
