@@ -118,6 +118,9 @@ func (c *Cluster) appendAsLeader(p *partition, raw []byte, records []segment.Rec
 	}
 	l := p.logs[p.Leader]
 	b, err := l.findDuplicate(&header)
+	if p.topic.name == OffsetsTopic { // Kafka does not check the sequences of a coordinator's batches
+		b, err = nil, nil
+	}
 	if err != nil {
 		return none, err
 	}

@@ -423,7 +423,9 @@ func (p *Producer) send(name TopicPartition, records ...segment.Record) *kerr.Er
 		return err
 	}
 	header := transactionalBatch(p.producer, p.sequences[name], p.cluster.now()+p.spec.ClockAhead.Milliseconds())
-	p.sequences[name] += int32(len(records))
+	if name.Topic != OffsetsTopic { // a group coordinator gives every batch the sequence 0
+		p.sequences[name] += int32(len(records))
+	}
 	return l.append(header, records...)
 }
 

@@ -250,8 +250,8 @@ func generate(seed int, leader, coordinator clock) history {
 
 	// Retention or compaction may have removed the beginning of the producer's life.
 	for _, topic := range append([]string{txn.StateTopic}, dataTopics...) {
-		if count := len(h.logs[topic]); count > 2 && r.IntN(3) == 0 {
-			h.starts[topic] = int64(r.IntN(count - 2))
+		if count := len(h.logs[topic]); count > 0 && r.IntN(3) == 0 {
+			h.starts[topic] = int64(r.IntN(count))
 		}
 	}
 	return h

@@ -43,7 +43,8 @@ type Transaction struct {
 	FirstOffset   int64 `json:"firstOffset"`
 	// LeaderEpoch is the leader epoch of the transaction's first batch.
 	LeaderEpoch int32 `json:"-"`
-	// FirstOfEpoch is set if the transaction contains the first records of its producer epoch in the partition.
+	// FirstOfEpoch is set if the transaction begins with the sequence 0, as the first records of a producer epoch do. In
+	// __consumer_offsets, every batch does.
 	FirstOfEpoch bool `json:"-"`
 
 	// previous holds the producer's markers before FirstOffset. They distinguish transactions that share a producer epoch.
@@ -387,9 +388,10 @@ func (h *history) identify(t Transaction) []*attempt {
 	// same epoch may have written a marker without any records.
 	marker, found := t.previous.newest()
 	hasPredecessor := found && marker.ProducerEpoch == t.ProducerEpoch && !candidates[0].ownsEpoch
+	mayHidePredecessor := !found && !candidates[0].ownsEpoch && !t.previous.covers(candidates[0])
 	complete := h.isCompleteFor(t.ProducerEpoch)
 	switch {
-	case !hasPredecessor && t.FirstOfEpoch && complete:
+	case !hasPredecessor && !mayHidePredecessor && t.FirstOfEpoch && complete:
 		return candidates[:1]
 	case !hasPredecessor:
 		return unrecorded

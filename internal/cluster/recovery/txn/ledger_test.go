@@ -125,6 +125,18 @@ func TestOutcome(t *testing.T) {
 		},
 		{name: "the previous marker has expired", log: mixed, want: Unknown},
 		{
+			name: "the marker of an earlier transaction without records may have expired",
+			log:  mixed[1:],
+			open: Transaction{FirstOfEpoch: true, previous: trail{isAll: true, seenSince: 4000}},
+			want: Unknown,
+		},
+		{
+			name: "the log still has older markers of other producers",
+			log:  mixed[1:],
+			open: Transaction{FirstOfEpoch: true, previous: trail{isAll: true, seenSince: 1000}},
+			want: Committed,
+		},
+		{
 			name: "a transaction on other partitions lies between",
 			log:  [][]record{ended(100, Committed), elsewhere, ended(3000, Committed)},
 			open: after(160, Committed),

@@ -80,7 +80,7 @@ func (h *history) writers(t trail, attempts []*attempt) (indexes []int) {
 		}
 	}
 
-	if !isComplete || !t.beginsEpoch() {
+	if !isComplete || !t.beginsEpoch(attempts[0]) {
 		return indexes
 	}
 	counted := len(series) - 1

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -30,8 +31,7 @@ type Marker struct {
 	LeaderEpoch, CoordinatorEpoch int32
 
 	// endsRecords is set if the producer has written records since its previous marker. Otherwise, the marker may be a
-	// repetition of that one. endsFirstRecords is set if they are the first of the producer epoch, and no later
-	// transaction can have been compacted away.
+	// repetition of that one. endsFirstRecords is set if they begin with the sequence 0.
 	endsRecords, endsFirstRecords bool
 }
 
@@ -62,7 +62,14 @@ type trail struct {
 	// markers are ordered from the newest to the oldest. isAll is set if no earlier one was found.
 	markers []Marker
 	isAll   bool
+	// seenSince is set together with isAll. No marker from this time on is missing from markers. It is in Unix
+	// milliseconds by the leader's clock, and 0 if the search has reached offset 0.
+	seenSince int64
 }
+
+// covers reports whether the search would have found the attempt's marker. Otherwise, retention or compaction may have
+// removed that marker, or the search may have ended before it.
+func (t trail) covers(a *attempt) bool { return t.seenSince == 0 || a.start-maxSkewMs >= t.seenSince }
 
 func (t trail) newest() (_ Marker, found bool) {
 	if len(t.markers) == 0 {
@@ -94,13 +101,14 @@ func (t trail) hasLongSeries() bool {
 	return n >= 2*longSeries || series[0].Time-series[n-1].Time > toleratedSkewMs
 }
 
-// beginsEpoch reports whether the series, which must not be empty, has all markers of its producer epoch.
-func (t trail) beginsEpoch() bool {
+// beginsEpoch reports whether the series, which must not be empty, has all markers of its producer epoch. first is
+// the first attempt of that epoch.
+func (t trail) beginsEpoch(first *attempt) bool {
 	n := len(t.series())
 	if n < len(t.markers) {
 		return t.markers[n-1].endsFirstRecords && t.markers[n].ProducerEpoch != t.markers[0].ProducerEpoch
 	}
-	return t.markers[n-1].endsFirstRecords && t.isAll
+	return t.markers[n-1].endsFirstRecords && t.isAll && t.covers(first)
 }
 
 // readTrail reads the producer's markers before an offset, until isEnough accepts them. It reads at least one, unless
@@ -108,7 +116,7 @@ func (t trail) beginsEpoch() bool {
 func (s Search) readTrail(
 	ctx context.Context, log *kafka.ReplicaLog, producer, offset int64, isEnough func(trail) bool,
 ) (t trail, err error) {
-	isCompacted := s.Snapshot.Topic(log.Topic).Compacted
+	seenSince := int64(math.MaxInt64)
 	until, searched := min(offset, log.End), 0
 	for size := int64(firstWindow); searched < maxSearched && until > log.Start; size = min(4*size, lastWindow) {
 		w, err := readWindow(ctx, log, producer, max(until-size, log.Start), until)
@@ -122,18 +130,22 @@ func (s Search) readTrail(
 			} else if len(t.markers) > 0 {
 				m := &t.markers[len(t.markers)-1]
 				m.endsRecords = true
-				m.endsFirstRecords = b.firstSequence == 0 && b.producerEpoch == m.ProducerEpoch && !isCompacted
+				m.endsFirstRecords = b.firstSequence == 0 && b.producerEpoch == m.ProducerEpoch
 			}
 		}
 		if len(t.markers) > 0 && isEnough(t) {
 			return t, nil
 		}
+		seenSince = cmp.Or(w.firstMarkerTime, seenSince)
 		if w.hasGap {
 			break
 		}
 		until, searched = until-size, searched+w.records
 	}
 	t.isAll = true
+	if log.Start > 0 || until > 0 {
+		t.seenSince = seenSince
+	}
 	return t, nil
 }
 
@@ -143,9 +155,15 @@ type window struct {
 	batches []producerBatch
 	// hasGap is set if compaction has removed a batch of any producer, or has emptied a marker of this one.
 	hasGap bool
+	// firstMarkerTime is the time of the first marker of any producer after the last gap, or 0. Unlike the times of
+	// records, it comes from the leader's clock.
+	firstMarkerTime int64
 	// records counts the records of all producers.
 	records int
 }
+
+// skipGap forgets everything that precedes a gap.
+func (w *window) skipGap() { w.batches, w.firstMarkerTime, w.hasGap = nil, 0, true }
 
 type producerBatch struct {
 	producerEpoch int16
@@ -158,10 +176,13 @@ func readWindow(ctx context.Context, log *kafka.ReplicaLog, producer, from, unti
 	next := from
 	err = log.Read(ctx, from, until, func(b recordbatch.Batch) (err error) {
 		if b.BaseOffset > next {
-			w.batches, w.hasGap = nil, true
+			w.skipGap()
 		}
 		next = b.LastOffset + 1
 		w.records += int(b.Header.NumRecords)
+		if b.Is(recordbatch.Control) && b.Header.NumRecords > 0 {
+			w.firstMarkerTime = cmp.Or(w.firstMarkerTime, b.Header.MaxTimestamp)
+		}
 		if b.Header.ProducerID != producer {
 			return nil
 		}
@@ -169,7 +190,7 @@ func readWindow(ctx context.Context, log *kafka.ReplicaLog, producer, from, unti
 		own := producerBatch{producerEpoch: b.Header.ProducerEpoch, firstSequence: b.Header.FirstSequence}
 		if b.Is(recordbatch.Control) {
 			if own.marker, err = MarkerOf(b); !own.marker.Known {
-				w.batches, w.hasGap = nil, true
+				w.skipGap()
 				return err
 			}
 		}
@@ -177,7 +198,7 @@ func readWindow(ctx context.Context, log *kafka.ReplicaLog, producer, from, unti
 		return nil
 	})
 	if next < until {
-		w.batches, w.hasGap = nil, true
+		w.skipGap()
 	}
 	return w, err
 }
