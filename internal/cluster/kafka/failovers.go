@@ -35,7 +35,7 @@ type Failover struct {
 	EpochEnd
 	// Winner is known only in a partition's last entry. No other leader can make a replica truncate below End, such as an
 	// old leader that returns with an empty disk before the election.
-	Winner Value[int32]
+	Winner Value[int32] `json:"winner,omitzero"`
 }
 
 func failoverKey(t *Topic, partition int32) string {
@@ -109,14 +109,26 @@ func (f Failovers) AddDisjoint(t *Topic, p *Partition, winner Log) {
 }
 
 // Guard makes the replicas of a leaderless partition keep the records of a log, as if its broker were about to be
-// elected. It returns the key that the caller must delete afterwards, or "" if the partition has entries already.
-func (f Failovers) Guard(t *Topic, p *Partition, log Log) (key string) {
-	key = failoverKey(t, p.ID)
-	if len(f[key]) > 0 || t.ID == [16]byte{} {
-		return ""
+// elected. It does nothing if an entry covers the log already. Otherwise, it stores the partition's former entries in
+// original, for [Failovers.Restore].
+func (f Failovers) Guard(t *Topic, p *Partition, log Log, original Failovers) {
+	key := failoverKey(t, p.ID)
+	if entryFor(f[key], log.LastEpoch.Value) != nil || t.ID == [16]byte{} {
+		return
 	}
+	original[key] = slices.Clone(f[key])
 	f.Add(t, p, log)
-	return key
+}
+
+// Restore undoes [Failovers.Guard].
+func (f Failovers) Restore(original Failovers) {
+	for key, entries := range original {
+		if len(entries) == 0 {
+			delete(f, key)
+		} else {
+			f[key] = entries
+		}
+	}
 }
 
 // Explains reports whether a recorded election caused the loss of the given epoch's records from the given offset on.

@@ -75,8 +75,8 @@ type Delay struct {
 
 // EpochEnd is the exclusive end offset of a leader epoch in one log.
 type EpochEnd struct {
-	Epoch int32
-	End   int64
+	Epoch int32 `json:"epoch"`
+	End   int64 `json:"end"`
 }
 
 // Log returns the log of the broker's replica. If it was not read, all its values are unknown.

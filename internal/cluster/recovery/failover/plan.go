@@ -382,12 +382,12 @@ func (plan *plan) record(stored *state.State, s *kafka.Snapshot) {
 	}
 }
 
-// guardOthers protects the leaderless partitions that are not elected, and returns the keys that it has added:
+// guardOthers protects the leaderless partitions that are not elected, and returns their original entries:
 //
 //  1. To elect an observer in one partition, the run makes it a full replica of the whole topic for a moment.
 //  2. The old leader of another partition returns with an empty disk.
 //  3. A full replica follows that leader, and so deletes the only copy of the partition.
-func (plan *plan) guardOthers(failovers kafka.Failovers, s *kafka.Snapshot) (keys []string) {
+func (plan *plan) guardOthers(failovers kafka.Failovers, s *kafka.Snapshot) kafka.Failovers {
 	if len(plan.overrides.Config) == 0 {
 		return nil
 	}
@@ -397,11 +397,12 @@ func (plan *plan) guardOthers(failovers kafka.Failovers, s *kafka.Snapshot) (key
 	slices.SortStableFunc(exposed, func(a, b safety.Loss) int { // the best log of each partition comes first
 		return cmp.Or(cmp.Compare(b.Epoch, a.Epoch), cmp.Compare(b.Until, a.Until))
 	})
+	original := kafka.Failovers{}
 	for _, l := range exposed {
 		log := plan.before.Partition(l.Topic, l.Partition).Log(l.Broker)
-		keys = append(keys, failovers.Guard(s.Topic(l.Topic), s.Partition(l.Topic, l.Partition), log))
+		failovers.Guard(s.Topic(l.Topic), s.Partition(l.Topic, l.Partition), log, original)
 	}
-	return lo.Without(keys, "")
+	return original
 }
 
 // recordRevertedCommits handles a group coordinator that never followed the winner of an earlier election. It brings

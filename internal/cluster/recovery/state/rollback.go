@@ -115,9 +115,7 @@ func (st *Store) RollBack(ctx context.Context) error {
 		return fmt.Errorf("roll back the temporary lists and assignments: %w; run the same command again to finish", err)
 	}
 
-	for _, key := range due.Guards {
-		delete(st.State.Failovers, key)
-	}
+	st.State.Failovers.Restore(due.Guards)
 	st.State.TemporaryOverrides = TemporaryOverrides{}
 	return st.Save(ctx)
 }

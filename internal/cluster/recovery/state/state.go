@@ -171,8 +171,9 @@ func (state *State) RequireRewind(id kafka.PartitionID, offset int64) {
 type TemporaryOverrides struct {
 	Config      []ConfigOverride     `json:"config,omitempty"`
 	Assignments []AssignmentOverride `json:"assignments,omitempty"`
-	// Guards lists the keys of [State.Failovers] that only protect a log while Config makes its broker a full replica.
-	Guards []string `json:"guards,omitempty"`
+	// Guards holds the original entries of [State.Failovers] for the partitions whose logs are protected while Config
+	// makes their brokers full replicas.
+	Guards kafka.Failovers `json:"guards,omitempty"`
 }
 
 // IsZero reports whether there is nothing to roll back.
