@@ -152,6 +152,10 @@ func (s *recoveryScreen) printHold(event recovery.Event) {
 				"minutes, resetting their offsets needs client.id=%s", textutil.Sanitize(textutil.JoinAnd(e.Absent)),
 				(kafka.HoldDuration + kafka.EvictionExtra).Minutes(), kafka.ExemptClientID)
 		}
+		if len(e.Background) > 0 {
+			s.printStep(false, "groups", "these groups use group.protocol=consumer, and may skip new records if they send "+
+				"offsets in a transaction without a member ID: %s", textutil.Sanitize(textutil.JoinAnd(e.Background)))
+		}
 		if len(e.MaySkip) > 0 {
 			s.printStep(false, "groups", "these %s: %s", skipRisk, textutil.Sanitize(textutil.JoinAnd(e.MaySkip)))
 		}

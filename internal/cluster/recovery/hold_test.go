@@ -119,6 +119,80 @@ func TestANewCoordinatorWritesNoMarkerUntilItCanRecordTheCompletion(t *testing.T
 	})
 }
 
+// The open transaction looks like the producer's first: its batch has the sequence 0, as every batch in this topic does,
+// and the previous marker lies behind a gap that the cleaner has left.
+func TestUncommittedOffsetsStayInvisibleAfterCompaction(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.SetTopicConfig(fakekafka.OffsetsTopic, "cleanup.policy", "compact")
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
+		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 2))
+		require.NoError(c.t, producer.Commit())
+		for offset := range int64(2) {
+			require.NoError(c.t, c.CommitOffset("other", orders, 0, offset, -1))
+		}
+		c.Compact(fakekafka.OffsetsTopic)
+		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 5))
+		c.killEast()
+
+		c.run(toWest(fenced))
+
+		assert.EqualValues(c.t, 2, c.CommittedOffset("etl", orders, 0))
+	})
+}
+
+// A member that uses the consumer protocol rejoins even if its application has not noticed anything.
+func TestAGroupThatRejoinsInTheBackgroundIsNamedIfThereAreTransactions(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.publish(c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"}), "paid")
+		var consumers []*fakekafka.Consumer
+		for _, name := range []string{"classic", "consumer"} {
+			spec := fakekafka.ConsumerSpec{Group: name, Topics: []string{orders}, ConsumerProtocol: name == "consumer"}
+			consumer := c.NewConsumer(spec)
+			consumer.Poll()
+			require.NoError(c.t, consumer.Commit())
+			consumers = append(consumers, consumer)
+		}
+		c.killEast()
+		c.AfterChange(func() { lo.ForEach(consumers, func(consumer *fakekafka.Consumer, _ int) { consumer.Poll() }) })
+
+		result := c.run(toWest(fenced))
+
+		assert.Empty(c.t, result.AbsentGroups)
+		assert.Equal(c.t, []string{"consumer"}, result.BackgroundGroups)
+	})
+}
+
+// Partition 1 has had an election already, and its new leader returns with an empty disk after the nth change.
+func TestAnElectionOfOnePartitionGuardsAnotherThatWasElectedBefore(t *testing.T) {
+	only := func(partition string) command {
+		return elect(failover.Options{Fenced: true, Options: recovery.Options{Selection: []string{partition}}})
+	}
+	for n := range int32(8) {
+		withSites(t, func(c *sites) {
+			c.CreateAssigned("two", []int32{1, 4}, []int32{2, 3, 4})
+			c.SetTopicConfig("two", "min.insync.replicas", "1")
+			c.Write("two", 6)
+			c.Kill(2)
+			c.run(only("two:1"))
+			c.Write("two", 6)
+			c.Kill(1, 3)
+			c.ReplaceDisk(3)
+			records, entries := c.Records("two", 1, 4), c.snapshot().Observers.Failovers()
+			var changes atomic.Int32
+			c.AfterChange(func() {
+				if changes.Add(1) == n+1 {
+					c.Start(3)
+				}
+			})
+
+			_, _ = c.try(only("two:0")) // it refuses if the broker returns early enough
+
+			assert.Equal(c.t, records, c.Records("two", 1, 4), n)
+			assert.Subset(c.t, c.snapshot().Observers.Failovers(), entries, "the guard must be gone")
+		})
+	}
+}
+
 func TestASurvivingCoordinatorIsFencedBeforeTheElections(t *testing.T) {
 	for n, killed := int32(1), true; killed; n++ {
 		withSites(t, func(c *sites) {

@@ -97,3 +97,20 @@ func TestATopicThatARunningGroupHasLeftGetsNoCommit(t *testing.T) {
 		assert.EqualValues(c.t, 0, c.CommittedOffset("billing", orders, 0))
 	})
 }
+
+// Such a group is repaired in two passes, and its members are gone after the first.
+func TestAGroupThatWaitsForATransactionKeepsItsSubscription(t *testing.T) {
+	withQuietTopics(t, func(c *sites) {
+		c.CreateTopic("former", 2, []int32{1, 2, 3, 4})
+		require.NoError(c.t, c.CommitOffset("billing", "former", 0, 0, -1))
+		c.joinQuietTopics(fakekafka.ConsumerSpec{Group: "billing"})
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
+		require.NoError(c.t, producer.SendOffset("billing", orders, 0, 1))
+		c.killEast()
+
+		c.run(toWest(fenced))
+
+		assert.EqualValues(c.t, 0, c.CommittedOffset("billing", "empty", 0))
+		assert.EqualValues(c.t, -1, c.CommittedOffset("billing", "former", 1))
+	})
+}

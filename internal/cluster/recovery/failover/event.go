@@ -85,9 +85,9 @@ type GroupsPreview struct {
 	Err error
 }
 
-// GroupsAtRisk names the groups whose owners must check them; see [Elected.AbsentGroups] and
-// [Elected.UnprotectedGroups].
-type GroupsAtRisk struct{ Absent, MaySkip []string }
+// GroupsAtRisk names the groups whose owners must check them; see [Elected.AbsentGroups],
+// [Elected.BackgroundGroups] and [Elected.UnprotectedGroups].
+type GroupsAtRisk struct{ Absent, Background, MaySkip []string }
 
 // GroupsUnreachable reports that a failover could not rewind the consumer groups. A salvage will try again.
 type GroupsUnreachable struct{ Reason error }

@@ -140,8 +140,7 @@ func (e *executor) execute(ctx context.Context, begin func(step string)) (err er
 	if err := reads.Wait(); err != nil {
 		return err
 	}
-	e.result.AbsentGroups = lo.Without(e.result.AbsentGroups, e.result.UnprotectedGroups...) // skipping is worse
-	e.Operator.Notify(GroupsAtRisk{Absent: e.result.AbsentGroups, MaySkip: e.result.UnprotectedGroups})
+	e.nameGroupsAtRisk(awaited)
 
 	begin(stepFinish)
 	_, waitErr := recovery.AwaitWritable(ctx, e.Client, e.Operator, e.plan.before, e.plan.selects)
@@ -211,7 +210,7 @@ func (e *executor) hold(ctx context.Context, exported exportedRecords) (survivor
 // repairGroups rewinds and admits the groups, except those that must wait for a transaction. It returns the groups
 // whose members may still be fetching from their old positions.
 func (e *executor) repairGroups(ctx context.Context) (awaited []group.Group, err error) {
-	groups := e.rewind(ctx, group.Repair{Defers: true})
+	groups := e.rewind(ctx, group.Repair{Defers: true, Start: e.plan.logStart})
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -239,7 +238,7 @@ func (e *executor) rewind(ctx context.Context, repair group.Repair) (groups []gr
 	var outcome recovery.GroupsRepaired
 	coordinators := group.NewCoordinators(e.Client, e.Snapshot).Partitions()
 	err := e.whileWritable(ctx, coordinators, func() (err error) {
-		repair.Coordinators, repair.To, repair.Start = group.NewCoordinators(e.Client, e.Snapshot), to.Get, e.plan.logStart
+		repair.Coordinators, repair.To = group.NewCoordinators(e.Client, e.Snapshot), to.Get
 		if groups, err = repair.Plan(ctx, e.SkipGroups); err != nil {
 			return err
 		}
@@ -348,6 +347,19 @@ func (e *executor) admitRest(ctx context.Context) error {
 	}
 	e.Admission.AdmitAll()
 	return e.Store.Save(ctx)
+}
+
+// nameGroupsAtRisk names each group at most once, with its worst risk. awaited is the result of repairGroups.
+func (e *executor) nameGroupsAtRisk(awaited []group.Group) {
+	r := e.result
+	r.AbsentGroups = lo.Without(r.AbsentGroups, r.UnprotectedGroups...)
+	for _, g := range awaited {
+		isNamed := slices.Contains(r.AbsentGroups, g.Name) || slices.Contains(r.UnprotectedGroups, g.Name)
+		if g.RejoinsInBackground() && !isNamed && e.Snapshot.Topic(txn.StateTopic) != nil {
+			r.BackgroundGroups = append(r.BackgroundGroups, g.Name)
+		}
+	}
+	e.Operator.Notify(GroupsAtRisk{Absent: r.AbsentGroups, Background: r.BackgroundGroups, MaySkip: r.UnprotectedGroups})
 }
 
 // fenceSurvivors does not wait for markers, because their partitions may have no leaders yet.

@@ -45,6 +45,10 @@ type Elected struct {
 	Resume state.Offsets `json:"resumeOffsets,omitempty"`
 	// AbsentGroups lists the groups that may read new records twice, because their members were not seen to rejoin.
 	AbsentGroups []string `json:"absentGroups,omitempty"`
+	// BackgroundGroups lists the groups whose members have rejoined, but whose applications may not have noticed that
+	// (KIP-848). They can skip records if they send offsets in a transaction without a member ID. It is empty in a
+	// cluster without transactions.
+	BackgroundGroups []string `json:"backgroundGroups,omitempty"`
 	// UnprotectedGroups lists the groups that may skip new records; see [group.Group.MaySkip].
 	UnprotectedGroups []string `json:"unprotectedGroups,omitempty"`
 	// ApplicationsAtRisk are the applications whose topics the elections may have left inconsistent with each other.
