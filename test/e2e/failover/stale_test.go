@@ -8,6 +8,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -111,6 +112,30 @@ func (s sites) subscribeByPattern(name, pattern string) {
 	resp, err := commit.RequestWith(s.Context(), client)
 	require.NoError(s, err)
 	require.NoError(s, kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode))
+}
+
+// The group once read the topic former, in which it has committed in one of two partitions.
+func TestAnAbandonedTopicGetsNoCommit(t *testing.T) {
+	tier.Shard(t, "failover")
+	s := startSites(t, versions.KRaft, "")
+	s.CreatePartitions("former", [][]int32{{1, 2, 3, 4}, {2, 1, 4, 3}})
+	var offsets kadm.Offsets
+	offsets.AddOffset("former", 0, 0, -1)
+	s.Await("the coordinator accepts the commit", func(t *assert.CollectT) {
+		require.NoError(t, s.Admin.CommitAllOffsets(s.Context(), "billing", offsets))
+	})
+	s.inWest.do("consume", "billing", "orders")
+	s.inWest.awaitTotal(committed, "billing", 1)
+	s.AwaitSameLogs()
+	s.Kill(east...)
+	s.Converge()
+
+	outcome := s.outcomeOf(exit.Done, fencedFailover...)
+
+	assert.Equal(s, []string{"billing"}, outcome.UnprotectedGroups)
+	commits, err := s.Admin.FetchOffsets(s.Context(), "billing")
+	require.NoError(s, err)
+	assert.Equal(s, []int32{0}, lo.Keys(commits["former"]))
 }
 
 // The coordinator's log ends with its decision to commit the first transaction, while the topic has the third one open.

@@ -13,10 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
@@ -56,6 +58,18 @@ func TestAControllerWhoseClockIsBehind(t *testing.T) {
 		stopObserver(f)
 		requireService(f, probe)
 	})
+}
+
+// A failover compares timestamps from several brokers, whether or not there is a lease.
+func TestStatusFindsABrokerWhoseClockIsBehind(t *testing.T) {
+	tier.Shard(t, "fencing")
+	f := framework.Start(t, localkafka.Spec{Brokers: 2, NodeEnv: map[int32][]string{2: clockBehind(t, 2*time.Second)}})
+
+	var report status.Report
+	f.CommandJSON(f, &report, "status")
+
+	ids := lo.Map(report.Findings, func(finding status.Finding, _ int) status.ID { return finding.ID })
+	assert.Contains(f, ids, status.ID("broker-clocks-differ"))
 }
 
 // clockBehind returns the environment of a process whose wall clock is behind.
