@@ -115,10 +115,13 @@ func javaFix(t *testing.T) *fix {
 	return f
 }
 
-// In 'make test-pipeline', package buildcmd builds and verifies a smaller extra patch.
+// This is the backport test of the full profile. The others use the default. In 'make test-pipeline', package buildcmd
+// builds and verifies a smaller extra patch.
 func TestExtraPatchToJavaSources(t *testing.T) {
 	tier.Shard(t, "backports")
-	b := javaFix(t).start()
+	f := javaFix(t)
+	f.target.Profile = versions.Full
+	b := f.start()
 	require.NoError(t, b.WriteBundle(t.Context(), filepath.Join(t.TempDir(), "bundle"), ""))
 
 	const kafka = "org/apache/kafka/"
