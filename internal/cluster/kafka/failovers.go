@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/samber/lo"
 )
 
 const (
@@ -109,11 +111,11 @@ func (f Failovers) AddDisjoint(t *Topic, p *Partition, winner Log) {
 }
 
 // Guard makes the replicas of a leaderless partition keep the records of a log, as if its broker were about to be
-// elected. It does nothing if an entry covers the log already. Otherwise, it stores the partition's former entries in
-// original, for [Failovers.Restore].
+// elected. It stores the partition's former entries in original, for [Failovers.Restore], and does nothing if they are
+// there already.
 func (f Failovers) Guard(t *Topic, p *Partition, log Log, original Failovers) {
 	key := failoverKey(t, p.ID)
-	if entryFor(f[key], log.LastEpoch.Value) != nil || t.ID == [16]byte{} {
+	if lo.HasKey(original, key) || t.ID == [16]byte{} {
 		return
 	}
 	original[key] = slices.Clone(f[key])
