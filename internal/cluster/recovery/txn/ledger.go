@@ -19,8 +19,11 @@ import (
 	"observer-patch/internal/cluster/kafka/recordbatch"
 )
 
-// StateTopic is the log of the transaction coordinators.
-const StateTopic = "__transaction_state"
+// StateTopic is the log of the transaction coordinators, and OffsetsTopic is the log of the group coordinators.
+const (
+	StateTopic   = "__transaction_state"
+	OffsetsTopic = "__consumer_offsets"
+)
 
 // Outcome is the coordinator's decision on a transaction.
 type Outcome string
@@ -44,9 +47,12 @@ type Transaction struct {
 	// LeaderEpoch is the leader epoch of the transaction's first batch.
 	LeaderEpoch int32 `json:"-"`
 	// FirstOfEpoch is set if the transaction begins with the sequence 0, as the first records of a producer epoch do. In
-	// __consumer_offsets, every batch does.
+	// [OffsetsTopic], every batch does.
 	FirstOfEpoch bool `json:"-"`
 
+	// writtenAt is the time of the first batch in Unix milliseconds, by the leader's clock. It is known only in
+	// [OffsetsTopic], because producers choose the times in other topics.
+	writtenAt kafka.Value[int64]
 	// previous holds the producer's markers before FirstOffset. They distinguish transactions that share a producer epoch.
 	previous trail
 }
@@ -333,6 +339,10 @@ func (h *history) outcomeOf(a *attempt, t Transaction) Outcome {
 		return Unknown
 	case (a.first.lost || a.first.afterLoss) && !h.isSame(a, t):
 		return Unknown // the attempt may be another transaction that reused the epoch
+	case a.decided != 0 && t.writtenAt.Known && t.writtenAt.Value > a.decided+maxSkewMs+marginMs:
+		// An earlier loss has removed the attempt together with its marker. In other topics, the gap in the sequences
+		// would have forced the producer into a new epoch.
+		return Unknown
 	}
 	return a.outcome
 }
@@ -388,7 +398,7 @@ func (h *history) identify(t Transaction) []*attempt {
 	// same epoch may have written a marker without any records.
 	marker, found := t.previous.newest()
 	hasPredecessor := found && marker.ProducerEpoch == t.ProducerEpoch && !candidates[0].ownsEpoch
-	mayHidePredecessor := !found && !candidates[0].ownsEpoch && !t.previous.covers(candidates[0])
+	mayHidePredecessor := !candidates[0].ownsEpoch && t.previous.mayHide(candidates[0])
 	complete := h.isCompleteFor(t.ProducerEpoch)
 	switch {
 	case !hasPredecessor && !mayHidePredecessor && t.FirstOfEpoch && complete:

@@ -67,9 +67,11 @@ type trail struct {
 	seenSince int64
 }
 
-// covers reports whether the search would have found the attempt's marker. Otherwise, retention or compaction may have
-// removed that marker, or the search may have ended before it.
-func (t trail) covers(a *attempt) bool { return t.seenSince == 0 || a.start-maxSkewMs >= t.seenSince }
+// mayHide reports whether the attempt has decided on a marker that the search could have missed, because retention or
+// compaction has removed it, or because the search has ended before it.
+func (t trail) mayHide(a *attempt) bool {
+	return t.seenSince != 0 && a.outcome != Unknown && a.earliestMarker()-maxSkewMs < t.seenSince
+}
 
 func (t trail) newest() (_ Marker, found bool) {
 	if len(t.markers) == 0 {
@@ -108,7 +110,7 @@ func (t trail) beginsEpoch(first *attempt) bool {
 	if n < len(t.markers) {
 		return t.markers[n-1].endsFirstRecords && t.markers[n].ProducerEpoch != t.markers[0].ProducerEpoch
 	}
-	return t.markers[n-1].endsFirstRecords && t.isAll && t.covers(first)
+	return t.markers[n-1].endsFirstRecords && t.isAll && !t.mayHide(first)
 }
 
 // readTrail reads the producer's markers before an offset, until isEnough accepts them. It reads at least one, unless
