@@ -40,11 +40,9 @@ func (r *Run) Rewind(ctx context.Context, repair group.Repair, groups []group.Gr
 	for _, g := range outcome.Groups {
 		if g.Err != nil {
 			outcome.Failed[g.Name] = kafka.Reason(g.Err, "DESCRIBE and READ on the group and on its topics")
-			continue
-		}
-		outcome.Changes = append(outcome.Changes, g.Changes...)
-		if !g.InTransaction {
+		} else if !g.InTransaction {
 			outcome.Done = append(outcome.Done, g.Name)
+			outcome.Changes = append(outcome.Changes, g.Changes...)
 			outcome.Members += len(g.Members)
 		}
 	}

@@ -119,7 +119,7 @@ func TestANewCoordinatorWritesNoMarkerUntilItCanRecordTheCompletion(t *testing.T
 	})
 }
 
-// The open transaction looks like the producer's first: its batch has the sequence 0, as every batch in this topic does,
+// The open transaction looks like the producer's first: its batch has the sequence 0, as all in this topic do,
 // and the previous marker lies behind a gap that the cleaner has left.
 func TestUncommittedOffsetsStayInvisibleAfterCompaction(t *testing.T) {
 	withSites(t, func(c *sites) {
@@ -140,6 +140,33 @@ func TestUncommittedOffsetsStayInvisibleAfterCompaction(t *testing.T) {
 	})
 }
 
+// An earlier election has lost a transaction's offsets together with their marker, which leaves no gap in the log.
+func TestUncommittedOffsetsAreNotTakenForLostOnes(t *testing.T) {
+	withSites(t, func(c *sites) {
+		for topic, leader := range map[string]int32{fakekafka.OffsetsTopic: 1, fakekafka.TransactionsTopic: 2, orders: 2} {
+			c.DeleteTopic(topic)
+			c.CreateAssigned(topic, []int32{leader, 3, 4})
+			c.SetTopicConfig(topic, "min.insync.replicas", "1")
+		}
+		c.Write(orders, 9)
+		require.NoError(c.t, c.CommitOffset("etl", orders, 0, 1, -1))
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
+		c.lagOn(fakekafka.OffsetsTopic)
+		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 2))
+		require.NoError(c.t, producer.Commit())
+		c.Kill(1)
+		c.Resume(3, 4)
+		c.run(elect(fenced))
+		time.Sleep(time.Minute) // on the fake clock
+		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 7))
+		c.Kill(2)
+
+		c.run(toWest(fenced))
+
+		assert.EqualValues(c.t, 1, c.CommittedOffset("etl", orders, 0))
+	})
+}
+
 // A member that uses the consumer protocol rejoins even if its application has not noticed anything.
 func TestAGroupThatRejoinsInTheBackgroundIsNamedIfThereAreTransactions(t *testing.T) {
 	withSites(t, func(c *sites) {
@@ -153,7 +180,11 @@ func TestAGroupThatRejoinsInTheBackgroundIsNamedIfThereAreTransactions(t *testin
 			consumers = append(consumers, consumer)
 		}
 		c.killEast()
-		c.AfterChange(func() { lo.ForEach(consumers, func(consumer *fakekafka.Consumer, _ int) { consumer.Poll() }) })
+		c.AfterChange(func() {
+			for _, consumer := range consumers {
+				consumer.Poll()
+			}
+		})
 
 		result := c.run(toWest(fenced))
 
@@ -167,27 +198,28 @@ func TestAnElectionOfOnePartitionGuardsAnotherThatWasElectedBefore(t *testing.T)
 	only := func(partition string) command {
 		return elect(failover.Options{Fenced: true, Options: recovery.Options{Selection: []string{partition}}})
 	}
-	for n := range int32(8) {
+	for _, test := range lo.CrossJoin2(lo.RangeFrom(int32(1), 8), []int{0, 6}) {
+		n, writtenSince := test.Unpack()
 		withSites(t, func(c *sites) {
 			c.CreateAssigned("two", []int32{1, 4}, []int32{2, 3, 4})
 			c.SetTopicConfig("two", "min.insync.replicas", "1")
 			c.Write("two", 6)
 			c.Kill(2)
 			c.run(only("two:1"))
-			c.Write("two", 6)
+			c.Write("two", writtenSince)
 			c.Kill(1, 3)
 			c.ReplaceDisk(3)
 			records, entries := c.Records("two", 1, 4), c.snapshot().Observers.Failovers()
 			var changes atomic.Int32
 			c.AfterChange(func() {
-				if changes.Add(1) == n+1 {
+				if changes.Add(1) == n {
 					c.Start(3)
 				}
 			})
 
 			_, _ = c.try(only("two:0")) // it refuses if the broker returns early enough
 
-			assert.Equal(c.t, records, c.Records("two", 1, 4), n)
+			assert.Equal(c.t, records, c.Records("two", 1, 4), test)
 			assert.Subset(c.t, c.snapshot().Observers.Failovers(), entries, "the guard must be gone")
 		})
 	}

@@ -110,7 +110,19 @@ func TestAGroupThatWaitsForATransactionKeepsItsSubscription(t *testing.T) {
 
 		c.run(toWest(fenced))
 
+		assert.EqualValues(c.t, 0, c.CommittedOffset("billing", orders, 0), "its only commit was aborted")
 		assert.EqualValues(c.t, 0, c.CommittedOffset("billing", "empty", 0))
 		assert.EqualValues(c.t, -1, c.CommittedOffset("billing", "former", 1))
+	})
+}
+
+func TestAGroupWhoseOnlyCommitIsAbortedIsNamed(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.NewConsumer(fakekafka.ConsumerSpec{Group: "etl", Topics: []string{orders}, CommitsOnlyRead: true}).Poll()
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
+		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 1))
+		c.killEast()
+
+		assert.Equal(c.t, []string{"etl"}, c.run(toWest(fenced)).UnprotectedGroups)
 	})
 }

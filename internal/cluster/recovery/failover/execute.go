@@ -134,7 +134,7 @@ func (e *executor) execute(ctx context.Context, begin func(step string)) (err er
 	}
 
 	begin(stepAdmit)
-	if err := e.admitRest(ctx); err != nil {
+	if err := e.admitRest(ctx, awaited); err != nil {
 		return err
 	}
 	if err := reads.Wait(); err != nil {
@@ -210,7 +210,7 @@ func (e *executor) hold(ctx context.Context, exported exportedRecords) (survivor
 // repairGroups rewinds and admits the groups, except those that must wait for a transaction. It returns the groups
 // whose members may still be fetching from their old positions.
 func (e *executor) repairGroups(ctx context.Context) (awaited []group.Group, err error) {
-	groups := e.rewind(ctx, group.Repair{Defers: true, Start: e.plan.logStart})
+	groups := e.rewind(ctx, group.Repair{Defers: true})
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
@@ -238,7 +238,7 @@ func (e *executor) rewind(ctx context.Context, repair group.Repair) (groups []gr
 	var outcome recovery.GroupsRepaired
 	coordinators := group.NewCoordinators(e.Client, e.Snapshot).Partitions()
 	err := e.whileWritable(ctx, coordinators, func() (err error) {
-		repair.Coordinators, repair.To = group.NewCoordinators(e.Client, e.Snapshot), to.Get
+		repair.Coordinators, repair.To, repair.Start = group.NewCoordinators(e.Client, e.Snapshot), to.Get, e.plan.logStart
 		if groups, err = repair.Plan(ctx, e.SkipGroups); err != nil {
 			return err
 		}
@@ -336,11 +336,17 @@ func (e *executor) startCoordinators(
 }
 
 // admitRest admits the producers, and then rewinds and admits the groups that have waited for their transactions.
-func (e *executor) admitRest(ctx context.Context) error {
+// awaited is the result of repairGroups.
+func (e *executor) admitRest(ctx context.Context, awaited []group.Group) error {
 	e.NoticeExpiry()
 	e.Admission.AdmitProducers(e.Snapshot)
-	if len(e.Admission.Waiting()) > 0 {
-		e.rewind(ctx, group.Repair{})
+	if waiting := e.Admission.Waiting(); len(waiting) > 0 {
+		removed := map[string][]group.Member{}
+		for _, g := range awaited {
+			removed[g.Name] = g.Members
+		}
+		maySkip := group.MaySkip(e.rewind(ctx, group.Repair{Removed: removed}))
+		e.result.UnprotectedGroups = lo.Union(e.result.UnprotectedGroups, lo.Intersect(waiting, maySkip))
 	}
 	if err := ctx.Err(); err != nil {
 		return err

@@ -22,7 +22,7 @@ import (
 )
 
 // OffsetsTopic is the log of the group coordinators.
-const OffsetsTopic = "__consumer_offsets"
+const OffsetsTopic = txn.OffsetsTopic
 
 // parallelism is the number of groups that are repaired concurrently.
 const parallelism = 16
@@ -91,7 +91,7 @@ type Group struct {
 	// MaySkip is set if a repair with [Repair.Start] cannot keep the group from skipping new records. Either its
 	// consumers call assign(), and keep their positions, or it has no commit at all, or its subscription is uncertain.
 	MaySkip bool
-	// InTransaction is set if [Repair.Defers] has left its existing offsets alone.
+	// InTransaction is set if [Repair.Defers] has left its offsets alone.
 	InTransaction bool
 	// OnlyIfIdle makes [Repair.Apply] fail instead of removing members.
 	OnlyIfIdle bool
@@ -148,9 +148,11 @@ type Repair struct {
 	// Lost holds commits that were lost. Their groups are rewound even if they have no other commit. Without a committed
 	// offset, a consumer would use auto.offset.reset, which could skip to the end of the log.
 	Lost Commits
-	// Defers leaves the existing offsets of a group alone if an open transaction has commits for it. Whether they count
-	// is known only when the transaction has ended.
+	// Defers leaves the offsets of a group alone if an open transaction has commits for it. Whether they count is known
+	// only when the transaction has ended.
 	Defers bool
+	// Removed holds, by group, the members that an earlier repair has removed. Their subscriptions still count.
+	Removed map[string][]Member
 
 	// pending holds the commits that OffsetFetch does not return, because they were lost or are in open transactions.
 	pending Commits
@@ -231,7 +233,7 @@ func (r Repair) Apply(ctx context.Context, groups []Group) ([]Group, error) {
 
 		// Plan again, because the members may have committed in the meantime.
 		planned := g.Affected
-		if err := r.plan(ctx, g); err != nil || len(g.Changes) == 0 {
+		if err := r.plan(ctx, g); err != nil || len(g.Changes) == 0 || g.InTransaction {
 			return err
 		}
 		if g.OnlyIfIdle && !maps.Equal(planned, g.Affected) {
@@ -296,7 +298,7 @@ func each(ctx context.Context, groups []Group, visit func(*Group) error) ([]Grou
 func (r Repair) plan(ctx context.Context, g *Group) error {
 	commits, err := r.offsets(ctx, r.of(g.Name), g.Name)
 	if err == nil {
-		r.decide(g, g.Members, commits)
+		r.decide(g, slices.Concat(g.Members, r.Removed[g.Name]), commits)
 	}
 	return err
 }
@@ -321,9 +323,6 @@ func (r Repair) decide(g *Group, members []Member, commits Commits) {
 		if needed || affected && (committed || isDeferred) {
 			g.Affected[key] = current
 		}
-	}
-	if g.InTransaction {
-		g.Changes = nil // the first commits cannot wait too, because the subscription is gone once the members are removed
 	}
 	if r.Start != nil {
 		r.addFirstCommits(g, members, commits)
