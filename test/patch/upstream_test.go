@@ -84,7 +84,9 @@ func inBothProfiles(versions []string) (builds []build) {
 }
 
 // runModule runs upstream's tests of the files that a plan changes in one module.
-func runModule(t *testing.T, stock, patched harness, plan *patch.Plan, run evidence.UpstreamRun) evidence.UpstreamModule {
+func runModule(
+	t *testing.T, stock, patched harness, plan *patch.Plan, run evidence.UpstreamRun,
+) evidence.UpstreamModule {
 	classes := testClasses(t, plan, run.Release, run.Module)
 	outcomes := runUpstream(t, patched, classes)
 	notPassed := lo.Reject(outcomes, func(o outcome, _ int) bool { return o.Result == "passed" })

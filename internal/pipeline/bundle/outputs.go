@@ -42,8 +42,8 @@ type LockedOutput struct {
 	Jars map[string]string `yaml:"jars"`
 }
 
-const outputsHeader = `# Results by target and JDK: SHA-256 of the target's hunks and anchors (catalog), of the diff (without
-# header) and of each changed jar. An entry for another catalog is stale. CONTRIBUTING.md says which ones a release needs.
+const outputsHeader = `# Results by target and JDK: SHA-256 of the target's hunks and anchors (catalog), of the diff
+# (without header) and of each changed jar. An entry for another catalog is stale.
 # Written by "observer-patch apply --update-outputs-lock". A build fails if the same diff and JDK give other jars.
 `
 
@@ -122,7 +122,7 @@ func (o Outputs) Current(catalog *anchor.Catalog, targets []versions.Target) Out
 	return current
 }
 
-// weeklyTargets are the targets, without their profile, that .github/workflows/sentinel.yml builds from upstream's tags.
+// weeklyTargets are the targets, without their profile, that .github/workflows/sentinel.yml builds.
 var weeklyTargets = []string{
 	"3.6.2-zk", "3.7.1-zk", "3.8.1-zk", "3.9.1-zk", "3.7.1-kraft", "4.0.0-kraft", "4.1.0-kraft",
 }

@@ -82,8 +82,8 @@ func runExactlyOnce(s *session) {
 	s.Texts["prefix"] = digest(log[:min(len(log), len(original))])
 }
 
-// compareReplicas records the logs of two brokers and the leader's read_committed view, once the last marker has reached
-// both.
+// compareReplicas records the logs of two brokers and the leader's read_committed view, once the last marker has
+// reached both.
 func (s *session) compareReplicas(c *localkafka.Cluster, rec *history.Recorder, phase string, leader, observer int32) {
 	admin := must(c.Admin())
 	end := int64(0)

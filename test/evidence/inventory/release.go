@@ -33,7 +33,9 @@ func (inv *Inventory) ReleaseTasks() []Task {
 
 // Unlocked returns the required targets that have no entry in outputs.lock for the current patch and [ReleaseJDK].
 func Unlocked(current evidence.Current) []versions.Target {
-	return lo.Reject(current.Required, func(t versions.Target, _ int) bool { return current.Locks(t.String(), ReleaseJDK) })
+	return lo.Reject(current.Required, func(t versions.Target, _ int) bool {
+		return current.Locks(t.String(), ReleaseJDK)
+	})
 }
 
 func (inv *Inventory) lockTasks() []Task {
