@@ -339,7 +339,7 @@ func (h *history) outcomeOf(a *attempt, t Transaction) Outcome {
 		return Unknown
 	case (a.first.lost || a.first.afterLoss) && !h.isSame(a, t):
 		return Unknown // the attempt may be another transaction that reused the epoch
-	case a.decided != 0 && t.writtenAt.Known && t.writtenAt.Value > a.decided+maxSkewMs+marginMs:
+	case a.decided != 0 && t.writtenAt.Known && t.writtenAt.Value > a.decided+allowedSkewMs:
 		// An earlier loss has removed the attempt together with its marker. In other topics, the gap in the sequences
 		// would have forced the producer into a new epoch.
 		return Unknown

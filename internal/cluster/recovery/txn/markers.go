@@ -37,9 +37,9 @@ import (
 // can publish a transaction, while one that is wrongly kept can only abort it.
 
 const (
-	// Clocks are assumed to differ by at most maxSkewMs. Most pairings get marginMs in addition; see [tolerance].
-	maxSkewMs = int64(health.MaxBrokerSkew / time.Millisecond)
-	marginMs  = 750
+	// Clocks are assumed to differ by at most maxSkewMs. Most comparisons add a margin, and use allowedSkewMs.
+	maxSkewMs     = int64(health.MaxBrokerSkew / time.Millisecond)
+	allowedSkewMs = maxSkewMs + 750
 	// A pairing that explains longSeries markers is kept even if the clocks would have to differ by toleratedSkewMs.
 	toleratedSkewMs = 10_000
 	longSeries      = 16
@@ -113,7 +113,7 @@ func tolerance(explained, markers int) int64 {
 	case explained >= longSeries:
 		return toleratedSkewMs
 	case explained >= markers/2:
-		return maxSkewMs + marginMs
+		return allowedSkewMs
 	}
 	return maxSkewMs
 }
@@ -158,7 +158,7 @@ func (a *attempt) clockDifference(m Marker) (least, most int64) {
 func (a *attempt) earliestMarker() int64 { return cmp.Or(a.decided, a.start) }
 
 // mayFollow reports whether the attempt can have begun after a marker.
-func (a *attempt) mayFollow(marker Marker) bool { return a.start >= marker.Time-maxSkewMs }
+func (a *attempt) mayFollow(marker Marker) bool { return a.start >= marker.Time-allowedSkewMs }
 
 // contradicts reports whether the attempt cannot have written the marker, whatever the clocks say.
 func (a *attempt) contradicts(m Marker) bool {

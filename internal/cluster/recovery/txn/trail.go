@@ -70,7 +70,7 @@ type trail struct {
 // mayHide reports whether the attempt has decided on a marker that the search could have missed, because retention or
 // compaction has removed it, or because the search has ended before it.
 func (t trail) mayHide(a *attempt) bool {
-	return t.seenSince != 0 && a.outcome != Unknown && a.earliestMarker()-maxSkewMs < t.seenSince
+	return t.seenSince != 0 && a.outcome != Unknown && a.earliestMarker()-allowedSkewMs < t.seenSince
 }
 
 func (t trail) newest() (_ Marker, found bool) {
