@@ -126,3 +126,18 @@ func TestAGroupWhoseOnlyCommitIsAbortedIsNamed(t *testing.T) {
 		assert.Equal(c.t, []string{"etl"}, c.run(toWest(fenced)).UnprotectedGroups)
 	})
 }
+
+// Only the input is elected, so the transaction stays open. It may still be aborted.
+func TestAGroupWhoseFirstCommitIsUndecidedIsNamed(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.leadFrom(2, fakekafka.OffsetsTopic, fakekafka.TransactionsTopic)
+		c.leadFrom(1, orders)
+		c.Write(orders, 1)
+		c.NewConsumer(fakekafka.ConsumerSpec{Group: "etl", Topics: []string{orders}, CommitsOnlyRead: true}).Poll()
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
+		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 1))
+		c.Kill(1)
+
+		assert.Equal(c.t, []string{"etl"}, c.run(elect(fenced)).UnprotectedGroups)
+	})
+}

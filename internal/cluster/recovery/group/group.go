@@ -350,7 +350,9 @@ func (r Repair) addFirstCommits(g *Group, members []Member, commits Commits) {
 		for _, p := range lo.FromPtr(r.s.Topic(topic)).Partitions {
 			key := Key{Group: g.Name, PartitionID: kafka.PartitionID{Topic: topic, Partition: p.ID}}
 			switch firstLost, affected := r.To(key.PartitionID); {
-			case !affected || lo.HasKey(commits, key) || lo.HasKey(r.pending, key):
+			case !affected || lo.HasKey(commits, key):
+			case lo.HasKey(r.pending, key): // a commit would override the transaction, which may also be aborted
+				g.MaySkip = g.MaySkip || !r.Defers
 			case len(commits) == 0 || isAbandoned:
 				g.MaySkip = true
 			default:
