@@ -119,13 +119,28 @@ func TestANewCoordinatorWritesNoMarkerUntilItCanRecordTheCompletion(t *testing.T
 	})
 }
 
-// The open transaction looks like the producer's first: its batch has the sequence 0, as all in this topic do,
-// and the previous marker lies behind a gap that the cleaner has left.
+// withStateLost runs a test twice. The second time, west stops copying the coordinator's log when stall is called.
+func withStateLost(t *testing.T, test func(c *sites, stall func())) {
+	t.Run("the decision survives", func(t *testing.T) { withSites(t, func(c *sites) { test(c, func() {}) }) })
+	t.Run("the decision is lost", func(t *testing.T) {
+		withSites(t, func(c *sites) {
+			test(c, func() {
+				c.PauseTopics(3, fakekafka.TransactionsTopic)
+				c.PauseTopics(4, fakekafka.TransactionsTopic)
+			})
+		})
+	})
+}
+
+// The open transaction looks like the producer's first: its batch has the sequence 0, as all in this topic do, and the
+// previous marker lies behind a gap that the cleaner has left.
 func TestUncommittedOffsetsStayInvisibleAfterCompaction(t *testing.T) {
-	withSites(t, func(c *sites) {
+	withStateLost(t, func(c *sites, stall func()) {
 		c.SetTopicConfig(fakekafka.OffsetsTopic, "cleanup.policy", "compact")
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "result"}))
 		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 2))
+		stall()
 		require.NoError(c.t, producer.Commit())
 		for offset := range int64(2) {
 			require.NoError(c.t, c.CommitOffset("other", orders, 0, offset, -1))
@@ -142,29 +157,37 @@ func TestUncommittedOffsetsStayInvisibleAfterCompaction(t *testing.T) {
 
 // An earlier election has lost a transaction's offsets together with their marker, which leaves no gap in the log.
 func TestUncommittedOffsetsAreNotTakenForLostOnes(t *testing.T) {
-	withSites(t, func(c *sites) {
-		for topic, leader := range map[string]int32{fakekafka.OffsetsTopic: 1, fakekafka.TransactionsTopic: 2, orders: 2} {
-			c.DeleteTopic(topic)
-			c.CreateAssigned(topic, []int32{leader, 3, 4})
-			c.SetTopicConfig(topic, "min.insync.replicas", "1")
-		}
+	withStateLost(t, func(c *sites, stall func()) {
+		c.leadFrom(1, fakekafka.OffsetsTopic)
+		c.leadFrom(2, fakekafka.TransactionsTopic, orders)
 		c.Write(orders, 9)
 		require.NoError(c.t, c.CommitOffset("etl", orders, 0, 1, -1))
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
 		c.lagOn(fakekafka.OffsetsTopic)
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "result"}))
 		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 2))
+		stall()
 		require.NoError(c.t, producer.Commit())
 		c.Kill(1)
-		c.Resume(3, 4)
 		c.run(elect(fenced))
 		time.Sleep(time.Minute) // on the fake clock
 		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 7))
 		c.Kill(2)
+		c.Resume(3, 4)
 
 		c.run(toWest(fenced))
 
 		assert.EqualValues(c.t, 1, c.CommittedOffset("etl", orders, 0))
 	})
+}
+
+// leadFrom creates the topics anew, with one full replica.
+func (c *sites) leadFrom(leader int32, topics ...string) {
+	for _, topic := range topics {
+		c.DeleteTopic(topic)
+		c.CreateAssigned(topic, []int32{leader, 3, 4})
+		c.SetTopicConfig(topic, "min.insync.replicas", "1")
+	}
 }
 
 // A member that uses the consumer protocol rejoins even if its application has not noticed anything.

@@ -73,6 +73,13 @@ func Count(all []Transaction) (count int) {
 // Is reports whether both values describe the same transaction, possibly at different times.
 func (t Transaction) Is(other Transaction) bool { return t.key() == other.key() }
 
+// beganAfter reports whether t is certainly later than a decision at the given time, in Unix milliseconds. Its previous
+// marker does not show that if an earlier loss has removed a transaction's offsets together with their marker. In other
+// topics, such a loss leaves a gap in the sequences, which forces the producer into a new epoch.
+func (t Transaction) beganAfter(decided int64) bool {
+	return t.writtenAt.Known && t.writtenAt.Value > decided+allowedSkewMs
+}
+
 type transactionKey struct {
 	kafka.PartitionID
 	producerID, firstOffset int64
@@ -339,9 +346,7 @@ func (h *history) outcomeOf(a *attempt, t Transaction) Outcome {
 		return Unknown
 	case (a.first.lost || a.first.afterLoss) && !h.isSame(a, t):
 		return Unknown // the attempt may be another transaction that reused the epoch
-	case a.decided != 0 && t.writtenAt.Known && t.writtenAt.Value > a.decided+allowedSkewMs:
-		// An earlier loss has removed the attempt together with its marker. In other topics, the gap in the sequences
-		// would have forced the producer into a new epoch.
+	case a.decided != 0 && t.beganAfter(a.decided):
 		return Unknown
 	}
 	return a.outcome
@@ -398,7 +403,7 @@ func (h *history) identify(t Transaction) []*attempt {
 	// same epoch may have written a marker without any records.
 	marker, found := t.previous.newest()
 	hasPredecessor := found && marker.ProducerEpoch == t.ProducerEpoch && !candidates[0].ownsEpoch
-	mayHidePredecessor := !candidates[0].ownsEpoch && t.previous.mayHide(candidates[0])
+	mayHidePredecessor := !candidates[0].ownsEpoch && h.mayHaveHiddenMarker(candidates[0], t.previous)
 	complete := h.isCompleteFor(t.ProducerEpoch)
 	switch {
 	case !hasPredecessor && !mayHidePredecessor && t.FirstOfEpoch && complete:

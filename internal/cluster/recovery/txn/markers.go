@@ -80,7 +80,7 @@ func (h *history) writers(t trail, attempts []*attempt) (indexes []int) {
 		}
 	}
 
-	if !isComplete || !t.beginsEpoch(attempts[0]) {
+	if !isComplete || !t.beginsEpoch() || h.mayHaveHiddenMarker(attempts[0], t) {
 		return indexes
 	}
 	counted := len(series) - 1
@@ -88,6 +88,13 @@ func (h *history) writers(t trail, attempts []*attempt) (indexes []int) {
 		return []int{counted}
 	}
 	return append(indexes, counted) // the times contradict the count, and either may be wrong
+}
+
+// mayHaveHiddenMarker reports whether the attempt can have written a marker that is missing from the trail, because
+// retention or compaction has removed it, or because the search has ended before it.
+func (h *history) mayHaveHiddenMarker(a *attempt, t trail) bool {
+	isStillOngoing := a.outcome == Unknown && (h.lostNothing || a.first.afterLoss)
+	return t.seenSince != 0 && !isStillOngoing && a.earliestMarker()-allowedSkewMs < t.seenSince
 }
 
 // mayHaveWritten checks one pairing. The newest markers, series[:lost], come from attempts that are lost. The last of

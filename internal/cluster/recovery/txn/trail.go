@@ -67,12 +67,6 @@ type trail struct {
 	seenSince int64
 }
 
-// mayHide reports whether the attempt has decided on a marker that the search could have missed, because retention or
-// compaction has removed it, or because the search has ended before it.
-func (t trail) mayHide(a *attempt) bool {
-	return t.seenSince != 0 && a.outcome != Unknown && a.earliestMarker()-allowedSkewMs < t.seenSince
-}
-
 func (t trail) newest() (_ Marker, found bool) {
 	if len(t.markers) == 0 {
 		return Marker{}, false
@@ -103,14 +97,14 @@ func (t trail) hasLongSeries() bool {
 	return n >= 2*longSeries || series[0].Time-series[n-1].Time > toleratedSkewMs
 }
 
-// beginsEpoch reports whether the series, which must not be empty, has all markers of its producer epoch. first is
-// the first attempt of that epoch.
-func (t trail) beginsEpoch(first *attempt) bool {
+// beginsEpoch reports whether the series, which must not be empty, has all markers of its producer epoch that were
+// found.
+func (t trail) beginsEpoch() bool {
 	n := len(t.series())
 	if n < len(t.markers) {
 		return t.markers[n-1].endsFirstRecords && t.markers[n].ProducerEpoch != t.markers[0].ProducerEpoch
 	}
-	return t.markers[n-1].endsFirstRecords && t.isAll && !t.mayHide(first)
+	return t.markers[n-1].endsFirstRecords && t.isAll
 }
 
 // readTrail reads the producer's markers before an offset, until isEnough accepts them. It reads at least one, unless
