@@ -119,28 +119,32 @@ func TestANewCoordinatorWritesNoMarkerUntilItCanRecordTheCompletion(t *testing.T
 	})
 }
 
-// withStateLost runs a test twice. The second time, west stops copying the coordinator's log when stall is called.
-func withStateLost(t *testing.T, test func(c *sites, stall func())) {
-	t.Run("the decision survives", func(t *testing.T) { withSites(t, func(c *sites) { test(c, func() {}) }) })
-	t.Run("the decision is lost", func(t *testing.T) {
-		withSites(t, func(c *sites) {
-			test(c, func() {
-				c.PauseTopics(3, fakekafka.TransactionsTopic)
-				c.PauseTopics(4, fakekafka.TransactionsTopic)
+// withStateLost runs a test for each record of a transaction at which west's copy of the coordinator's log can end. The
+// test calls markEnd before it ends that transaction, and truncate after the coordinator has died.
+func withStateLost(t *testing.T, test func(c *sites, markEnd, truncate func())) {
+	for kept, name := range []string{"the decision is lost", "the completion is lost", "the completion survives"} {
+		t.Run(name, func(t *testing.T) {
+			withSites(t, func(c *sites) {
+				var end int64
+				markEnd := func() { end = c.LogEnd(fakekafka.TransactionsTopic, 0, 3) + int64(kept) }
+				test(c, markEnd, func() {
+					c.Truncate(fakekafka.TransactionsTopic, 0, 3, end)
+					c.Truncate(fakekafka.TransactionsTopic, 0, 4, end)
+				})
 			})
 		})
-	})
+	}
 }
 
 // The open transaction looks like the producer's first: its batch has the sequence 0, as all in this topic do, and the
 // previous marker lies behind a gap that the cleaner has left.
 func TestUncommittedOffsetsStayInvisibleAfterCompaction(t *testing.T) {
-	withStateLost(t, func(c *sites, stall func()) {
+	withStateLost(t, func(c *sites, markEnd, truncate func()) {
 		c.SetTopicConfig(fakekafka.OffsetsTopic, "cleanup.policy", "compact")
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
 		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "result"}))
 		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 2))
-		stall()
+		markEnd()
 		require.NoError(c.t, producer.Commit())
 		for offset := range int64(2) {
 			require.NoError(c.t, c.CommitOffset("other", orders, 0, offset, -1))
@@ -148,6 +152,7 @@ func TestUncommittedOffsetsStayInvisibleAfterCompaction(t *testing.T) {
 		c.Compact(fakekafka.OffsetsTopic)
 		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 5))
 		c.killEast()
+		truncate()
 
 		c.run(toWest(fenced))
 
@@ -157,7 +162,7 @@ func TestUncommittedOffsetsStayInvisibleAfterCompaction(t *testing.T) {
 
 // An earlier election has lost a transaction's offsets together with their marker, which leaves no gap in the log.
 func TestUncommittedOffsetsAreNotTakenForLostOnes(t *testing.T) {
-	withStateLost(t, func(c *sites, stall func()) {
+	withStateLost(t, func(c *sites, markEnd, truncate func()) {
 		c.leadFrom(1, fakekafka.OffsetsTopic)
 		c.leadFrom(2, fakekafka.TransactionsTopic, orders)
 		c.Write(orders, 9)
@@ -166,7 +171,7 @@ func TestUncommittedOffsetsAreNotTakenForLostOnes(t *testing.T) {
 		c.lagOn(fakekafka.OffsetsTopic)
 		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "result"}))
 		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 2))
-		stall()
+		markEnd()
 		require.NoError(c.t, producer.Commit())
 		c.Kill(1)
 		c.run(elect(fenced))
@@ -174,10 +179,62 @@ func TestUncommittedOffsetsAreNotTakenForLostOnes(t *testing.T) {
 		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 7))
 		c.Kill(2)
 		c.Resume(3, 4)
+		truncate()
 
 		c.run(toWest(fenced))
 
 		assert.EqualValues(c.t, 1, c.CommittedOffset("etl", orders, 0))
+	})
+}
+
+// An earlier election has lost the offsets and the marker of an aborted transaction. The next marker is a commit.
+func TestALaterMarkerAmongTheOffsetsCommitsNoAbortedTransaction(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.leadFrom(1, fakekafka.OffsetsTopic)
+		c.leadFrom(2, fakekafka.TransactionsTopic, orders)
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
+		c.lagOn(fakekafka.OffsetsTopic)
+		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "aborted"}))
+		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 0))
+		c.lagOn(fakekafka.TransactionsTopic, orders)
+		require.NoError(c.t, producer.Abort())
+		c.Kill(1)
+		c.run(elect(fenced))
+		time.Sleep(time.Minute) // on the fake clock
+		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 0))
+		require.NoError(c.t, producer.Commit())
+		c.Kill(2)
+		c.Resume(3, 4)
+
+		c.run(toWest(fenced))
+
+		assert.Empty(c.t, c.committed())
+	})
+}
+
+// The last commit survives only as a marker in orders. After retention, several markers there can be that commit.
+func TestTheOffsetsOfALongTransactionFollowItsSurvivingMarker(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.CreateTopic("input", 1, []int32{1, 2, 3, 4})
+		c.Write("input", 10)
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
+		for offset := int64(1); offset <= 10; offset++ {
+			require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "result"}))
+			time.Sleep(30 * time.Second) // on the fake clock
+			require.NoError(c.t, producer.SendOffset("etl", "input", 0, offset))
+			if offset == 10 {
+				c.lagOn(fakekafka.OffsetsTopic, fakekafka.TransactionsTopic)
+			}
+			require.NoError(c.t, producer.Commit())
+			if offset == 2 {
+				c.DeleteRecords(orders, c.LogEnd(orders, 0, 1))
+			}
+		}
+		c.killEast()
+
+		c.run(toWest(fenced))
+
+		assert.EqualValues(c.t, 10, c.CommittedOffset("etl", "input", 0))
 	})
 }
 

@@ -73,11 +73,13 @@ func Count(all []Transaction) (count int) {
 // Is reports whether both values describe the same transaction, possibly at different times.
 func (t Transaction) Is(other Transaction) bool { return t.key() == other.key() }
 
-// beganAfter reports whether t is certainly later than a decision at the given time, in Unix milliseconds. Its previous
-// marker does not show that if an earlier loss has removed a transaction's offsets together with their marker. In other
-// topics, such a loss leaves a gap in the sequences, which forces the producer into a new epoch.
+// beganAfter reports whether an earlier loss may have removed a transaction's offsets together with their marker, and t
+// is later than that transaction's decision at the given time, in Unix milliseconds. Its previous marker cannot show
+// that. In other topics, such a loss leaves a gap in the sequences, which forces the producer into a new epoch.
 func (t Transaction) beganAfter(decided int64) bool {
-	return t.writtenAt.Known && t.writtenAt.Value > decided+allowedSkewMs
+	previous, found := t.previous.newest()
+	mayFollowLoss := !found || previous.LeaderEpoch != t.LeaderEpoch
+	return mayFollowLoss && t.writtenAt.Known && t.writtenAt.Value > decided+allowedSkewMs
 }
 
 type transactionKey struct {
@@ -346,8 +348,6 @@ func (h *history) outcomeOf(a *attempt, t Transaction) Outcome {
 		return Unknown
 	case (a.first.lost || a.first.afterLoss) && !h.isSame(a, t):
 		return Unknown // the attempt may be another transaction that reused the epoch
-	case a.decided != 0 && t.beganAfter(a.decided):
-		return Unknown
 	}
 	return a.outcome
 }
@@ -385,10 +385,20 @@ func (h *history) isActive(t Transaction) bool {
 
 // identify returns every attempt that could be t. The result is never empty. A nil element means that t could be an
 // attempt that is missing from the coordinator's log.
-//
-// Each attempt writes a marker to each of its partitions, so t is the first attempt after t's previous marker. See
-// markers.go for how that attempt is found within one producer epoch.
 func (h *history) identify(t Transaction) []*attempt {
+	possible := h.afterPreviousMarker(t)
+	for i, a := range possible {
+		if a != nil && a.decided != 0 && t.beganAfter(a.decided) {
+			possible[i] = nil
+		}
+	}
+	return lo.Uniq(possible)
+}
+
+// afterPreviousMarker is like [history.identify], but uses only the markers. Each attempt writes a marker to each of
+// its partitions, so t is the first attempt after t's previous marker. See markers.go for how that attempt is found
+// within one producer epoch.
+func (h *history) afterPreviousMarker(t Transaction) []*attempt {
 	unrecorded := []*attempt{nil}
 	if h == nil {
 		return unrecorded
@@ -425,7 +435,7 @@ func (h *history) identify(t Transaction) []*attempt {
 	if mayBeCompacted || len(possible) == 0 {
 		possible = append(possible, nil)
 	}
-	return lo.Uniq(possible)
+	return possible
 }
 
 // attemptsOn returns the attempts of a producer epoch that include a partition, in order.

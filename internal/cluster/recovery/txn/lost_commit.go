@@ -81,6 +81,10 @@ func (s Search) findCommitMarker(
 	if err != nil {
 		return none, err
 	}
+	// An earlier election may have removed the first markers. Only in this topic would that leave no trace.
+	if id.Topic == OffsetsTopic && len(t.markers) > 0 && t.markers[len(t.markers)-1].LeaderEpoch > 0 {
+		t.isAll = false
+	}
 	return h.commitMarkerOf(a, id, t), nil
 }
 
