@@ -187,6 +187,35 @@ func TestUncommittedOffsetsAreNotTakenForLostOnes(t *testing.T) {
 	})
 }
 
+// After the same loss, the markers are one fewer than the transactions.
+func TestMarkersAreNotCountedAcrossLostOffsets(t *testing.T) {
+	withSites(t, func(c *sites) {
+		c.leadFrom(1, fakekafka.OffsetsTopic)
+		c.leadFrom(2, fakekafka.TransactionsTopic, orders)
+		c.Write(orders, 9)
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
+		commit := func(offset int64) {
+			require.NoError(c.t, producer.SendOffset("etl", orders, 0, offset))
+			require.NoError(c.t, producer.Commit())
+			time.Sleep(500 * time.Millisecond) // on the fake clock
+		}
+		c.lagOn(fakekafka.OffsetsTopic)
+		commit(1)
+		c.Kill(1)
+		c.run(elect(fenced))
+		c.Resume(3, 4)
+		time.Sleep(time.Minute) // on the fake clock
+		commit(2)
+		commit(3)
+		require.NoError(c.t, producer.SendOffset("etl", orders, 0, 9))
+		c.Kill(2)
+
+		c.run(toWest(fenced))
+
+		assert.EqualValues(c.t, 3, c.CommittedOffset("etl", orders, 0))
+	})
+}
+
 // An earlier election has lost the offsets and the marker of an aborted transaction. The next marker is a commit.
 func TestALaterMarkerAmongTheOffsetsCommitsNoAbortedTransaction(t *testing.T) {
 	withSites(t, func(c *sites) {

@@ -292,7 +292,7 @@ func (s Search) readBeginning(ctx context.Context, h *history, t *Transaction) (
 	err = log.Read(ctx, t.FirstOffset, t.FirstOffset+1, func(b recordbatch.Batch) error {
 		t.FirstOfEpoch = b.Header.FirstSequence == 0
 		t.LeaderEpoch = b.Header.PartitionLeaderEpoch
-		t.writtenAt = kafka.Value[int64]{Value: b.Header.MaxTimestamp, Known: t.Topic == OffsetsTopic}
+		t.writtenAt = leaderTime(t.Topic, b)
 		return nil
 	})
 	if err != nil {

@@ -50,8 +50,7 @@ type Transaction struct {
 	// [OffsetsTopic], every batch does.
 	FirstOfEpoch bool `json:"-"`
 
-	// writtenAt is the time of the first batch in Unix milliseconds, by the leader's clock. It is known only in
-	// [OffsetsTopic], because producers choose the times in other topics.
+	// writtenAt is the [leaderTime] of the first batch.
 	writtenAt kafka.Value[int64]
 	// previous holds the producer's markers before FirstOffset. They distinguish transactions that share a producer epoch.
 	previous trail
@@ -73,15 +72,6 @@ func Count(all []Transaction) (count int) {
 // Is reports whether both values describe the same transaction, possibly at different times.
 func (t Transaction) Is(other Transaction) bool { return t.key() == other.key() }
 
-// beganAfter reports whether an earlier loss may have removed a transaction's offsets together with their marker, and t
-// is later than that transaction's decision at the given time, in Unix milliseconds. Its previous marker cannot show
-// that. In other topics, such a loss leaves a gap in the sequences, which forces the producer into a new epoch.
-func (t Transaction) beganAfter(decided int64) bool {
-	previous, found := t.previous.newest()
-	mayFollowLoss := !found || previous.LeaderEpoch != t.LeaderEpoch
-	return mayFollowLoss && t.writtenAt.Known && t.writtenAt.Value > decided+allowedSkewMs
-}
-
 type transactionKey struct {
 	kafka.PartitionID
 	producerID, firstOffset int64
@@ -102,6 +92,8 @@ type attempt struct {
 	// decided is the time of the decision to commit or abort, and completed is the time by which all markers were written.
 	// Each is 0 if it is unknown.
 	decided, completed int64
+	// updated is the time of the last record before the decision, or 0. It ignores the records from after a loss.
+	updated int64
 	// ownsEpoch is set from transaction version 2 on (KIP-890), where each transaction has its own producer epoch.
 	ownsEpoch bool
 	// lostAbort is set if an abort is among the lost records, and keptCommit if the current log contains a commit. If both
@@ -283,6 +275,9 @@ func (h *history) add(state kmsg.TxnMetadataValue, record origin) {
 		a.partitions[id] = true
 	}
 
+	if !record.afterLoss && state.State == kmsg.TransactionStateOngoing {
+		a.updated = max(a.updated, record.time)
+	}
 	if !record.lost && !record.afterLoss {
 		a.ongoingAtLoss = state.State == kmsg.TransactionStateOngoing
 	}
@@ -387,8 +382,10 @@ func (h *history) isActive(t Transaction) bool {
 // attempt that is missing from the coordinator's log.
 func (h *history) identify(t Transaction) []*attempt {
 	possible := h.afterPreviousMarker(t)
+	previous, found := t.previous.newest()
+	mayFollowLoss := !found || previous.LeaderEpoch != t.LeaderEpoch
 	for i, a := range possible {
-		if a != nil && a.decided != 0 && t.beganAfter(a.decided) {
+		if a != nil && mayFollowLoss && h.precedesOffsets(a, t.writtenAt) {
 			possible[i] = nil
 		}
 	}

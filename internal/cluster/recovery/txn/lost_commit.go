@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cluster/kafka"
 )
 
@@ -41,34 +39,29 @@ func (s Search) findLostCommit(ctx context.Context, h *history, open []*Open) er
 		if len(parts) == 0 || isOpen || s.Snapshot.Partition(id.Topic, id.Partition) == nil || s.Source(id) == kafka.None {
 			continue
 		}
-		commit, err := s.findCommitMarker(ctx, h, id, parts[0].ProducerID)
+		committed, err := s.hasCommitMarker(ctx, h, id, parts[0].ProducerID)
 		if err != nil {
 			return fmt.Errorf("read the markers of producer %d in %s: %w", parts[0].ProducerID, id, err)
 		}
-		if !commit.Known {
-			continue
-		}
-		for _, o := range parts {
-			if !o.beganAfter(commit.Value.Time) {
+		if committed {
+			for _, o := range parts {
 				o.Outcome, o.Hanging = Committed, true
 			}
+			break
 		}
-		break
 	}
 	return nil
 }
 
-// findCommitMarker returns the commit marker that the producer's active attempt has written to a partition, if any.
-func (s Search) findCommitMarker(
-	ctx context.Context, h *history, id kafka.PartitionID, producer int64,
-) (none kafka.Value[Marker], _ error) {
+// hasCommitMarker reports whether the producer's active attempt has written a commit marker to a partition.
+func (s Search) hasCommitMarker(ctx context.Context, h *history, id kafka.PartitionID, producer int64) (bool, error) {
 	known, err := describe(ctx, s.Client, s.Source(id), []kafka.PartitionID{id})
 	if err != nil || !slices.ContainsFunc(known, func(o Open) bool { return o.ProducerID == producer }) {
-		return none, err
+		return false, err
 	}
 	log, err := s.openLog(ctx, id)
 	if err != nil {
-		return none, err
+		return false, err
 	}
 
 	a := h.active
@@ -78,38 +71,27 @@ func (s Search) findCommitMarker(
 		}
 		return t.hasWholeSeries() || t.hasLongSeries() && len(h.writers(t, h.attemptsOn(id, a.epoch))) <= 1
 	})
-	if err != nil {
-		return none, err
-	}
-	// An earlier election may have removed the first markers. Only in this topic would that leave no trace.
-	if id.Topic == OffsetsTopic && len(t.markers) > 0 && t.markers[len(t.markers)-1].LeaderEpoch > 0 {
-		t.isAll = false
-	}
-	return h.commitMarkerOf(a, id, t), nil
+	return err == nil && h.hasCommitted(a, id, t), err
 }
 
-// commitMarkerOf finds a commit by the producer's last known attempt among a partition's newest markers. If several
-// markers can be that commit, it returns the oldest.
-func (h *history) commitMarkerOf(a *attempt, id kafka.PartitionID, t trail) (none kafka.Value[Marker]) {
+// hasCommitted reports whether a partition's newest markers include a commit by the producer's last known attempt.
+func (h *history) hasCommitted(a *attempt, id kafka.PartitionID, t trail) bool {
 	isCommit := func(m Marker) bool { return m.Committed && m.CoordinatorEpoch <= a.first.leaderEpoch }
 	if a.ownsEpoch {
-		m, found := lo.Find(t.markers, func(m Marker) bool { return m.ProducerEpoch == a.epoch+1 && isCommit(m) })
-		return kafka.Value[Marker]{Value: m, Known: found}
+		return slices.ContainsFunc(t.markers, func(m Marker) bool { return m.ProducerEpoch == a.epoch+1 && isCommit(m) })
 	}
 	if len(t.markers) == 0 || t.markers[0].ProducerEpoch != a.epoch {
-		return none
+		return false
 	}
 
 	// Every possible pairing must give the attempt a commit marker.
 	attempts, series := h.attemptsOn(id, a.epoch), t.series()
 	writers := h.writers(t, attempts)
-	oldest := 0
 	for _, writer := range writers {
 		later := writer - slices.Index(attempts, a) // the number of markers after the attempt's own
 		if later < 0 || later >= len(series) || !isCommit(series[later]) {
-			return none
+			return false
 		}
-		oldest = max(oldest, later)
 	}
-	return kafka.Value[Marker]{Value: series[oldest], Known: len(writers) > 0}
+	return len(writers) > 0
 }

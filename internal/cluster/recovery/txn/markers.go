@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
 )
 
 // This file finds the attempt in the coordinator's log that has written a partition's newest marker. The transaction
@@ -80,10 +81,11 @@ func (h *history) writers(t trail, attempts []*attempt) (indexes []int) {
 		}
 	}
 
-	if !isComplete || !t.beginsEpoch() || h.mayHaveHiddenMarker(attempts[0], t) {
+	counted := len(series) - 1
+	mayLackFirst := h.mayHaveHiddenMarker(attempts[0], t) || h.precedesOffsets(attempts[0], series[counted].writtenAt)
+	if !isComplete || !t.beginsEpoch() || mayLackFirst {
 		return indexes
 	}
-	counted := len(series) - 1
 	if slices.Contains(indexes, counted) {
 		return []int{counted}
 	}
@@ -93,8 +95,25 @@ func (h *history) writers(t trail, attempts []*attempt) (indexes []int) {
 // mayHaveHiddenMarker reports whether the attempt can have written a marker that is missing from the trail, because
 // retention or compaction has removed it, or because the search has ended before it.
 func (h *history) mayHaveHiddenMarker(a *attempt, t trail) bool {
-	isStillOngoing := a.outcome == Unknown && (h.lostNothing || a.first.afterLoss)
-	return t.seenSince != 0 && !isStillOngoing && a.earliestMarker()-allowedSkewMs < t.seenSince
+	return t.seenSince != 0 && !h.isStillOngoing(a) && a.earliestMarker()-allowedSkewMs < t.seenSince
+}
+
+// precedesOffsets reports whether offsets with the given [leaderTime] seem to belong to a later attempt:
+//
+//  1. An election loses an attempt's offsets together with their marker.
+//  2. The producer carries on. In any other topic, the gap in its sequences would force it into a new epoch.
+//  3. Its next offsets, and their marker, take the place of the lost ones.
+//
+// If the decision is lost, the attempt's last record stands in for it. A producer sends its offsets right after it has
+// added their partition.
+func (h *history) precedesOffsets(a *attempt, writtenAt kafka.Value[int64]) bool {
+	latest := cmp.Or(a.decided, a.updated)
+	return writtenAt.Known && latest != 0 && !h.isStillOngoing(a) && writtenAt.Value > latest+allowedSkewMs
+}
+
+// isStillOngoing reports whether the attempt is undecided, and its decision cannot be among the lost records.
+func (h *history) isStillOngoing(a *attempt) bool {
+	return a.outcome == Unknown && (h.lostNothing || a.first.afterLoss)
 }
 
 // mayHaveWritten checks one pairing. The newest markers, series[:lost], come from attempts that are lost. The last of

@@ -33,6 +33,14 @@ type Marker struct {
 	// endsRecords is set if the producer has written records since its previous marker. Otherwise, the marker may be a
 	// repetition of that one. endsFirstRecords is set if they begin with the sequence 0.
 	endsRecords, endsFirstRecords bool
+	// writtenAt is the [leaderTime] of the first of those records.
+	writtenAt kafka.Value[int64]
+}
+
+// leaderTime returns when the leader has written a batch of records, in Unix milliseconds. That is known only in
+// [OffsetsTopic], because producers choose the times in other topics.
+func leaderTime(topic string, b recordbatch.Batch) kafka.Value[int64] {
+	return kafka.Value[int64]{Value: b.Header.MaxTimestamp, Known: topic == OffsetsTopic}
 }
 
 // MarkerOf decodes a control batch. The result is unknown if compaction has emptied it.
@@ -125,7 +133,7 @@ func (s Search) readTrail(
 				t.markers = append(t.markers, b.marker.Value)
 			} else if len(t.markers) > 0 {
 				m := &t.markers[len(t.markers)-1]
-				m.endsRecords = true
+				m.endsRecords, m.writtenAt = true, b.writtenAt
 				m.endsFirstRecords = b.firstSequence == 0 && b.producerEpoch == m.ProducerEpoch
 			}
 		}
@@ -164,6 +172,7 @@ func (w *window) skipGap() { w.batches, w.firstMarkerTime, w.hasGap = nil, 0, tr
 type producerBatch struct {
 	producerEpoch int16
 	firstSequence int32
+	writtenAt     kafka.Value[int64]
 	// marker is unknown for a batch of records.
 	marker kafka.Value[Marker]
 }
@@ -184,6 +193,7 @@ func readWindow(ctx context.Context, log *kafka.ReplicaLog, producer, from, unti
 		}
 
 		own := producerBatch{producerEpoch: b.Header.ProducerEpoch, firstSequence: b.Header.FirstSequence}
+		own.writtenAt = leaderTime(log.Topic, b)
 		if b.Is(recordbatch.Control) {
 			if own.marker, err = MarkerOf(b); !own.marker.Known {
 				w.skipGap()
