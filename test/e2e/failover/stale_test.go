@@ -133,7 +133,7 @@ func TestAnAbandonedTopicGetsNoCommit(t *testing.T) {
 	outcome := s.outcomeOf(exit.Done, fencedFailover...)
 
 	assert.Equal(s, []string{"billing"}, outcome.UnprotectedGroups)
-	commits, err := s.Admin.FetchOffsets(s.Context(), "billing")
+	commits, err := kadm.NewClient(s.Client()).FetchOffsets(s.Context(), "billing") // s.Admin knows the old coordinator
 	require.NoError(s, err)
 	assert.Equal(s, []int32{0}, lo.Keys(commits["former"]))
 }
