@@ -95,7 +95,8 @@ func (d *drill) checkResumption(source string, offsets map[Partition]int64) erro
 	return nil
 }
 
-// firstUnread returns the first offset of the leader's log that is new to the reader.
+// firstUnread returns the first offset of the leader's log that is new to the reader. A reader need not go back for
+// an aborted record that an expired hold has made visible. Another check requires that the next command reports it.
 func (d *drill) firstUnread(p Partition, reader *externalReader) int64 {
 	leader := d.cluster.Partition(p.Topic, p.Index).Leader
 	records, _, err := d.cluster.ReadCommitted(p.Topic, p.Index)
@@ -104,7 +105,8 @@ func (d *drill) firstUnread(p Partition, reader *externalReader) int64 {
 	}
 
 	for _, r := range records {
-		if !reader.seen[r.Value] && !slices.Contains(d.published, r.Value) {
+		isAborted := slices.Contains(d.published, r.Value) || d.holdExpired && d.uncommitted[r.Value]
+		if !reader.seen[r.Value] && !isAborted {
 			return r.Offset
 		}
 	}
