@@ -141,6 +141,7 @@ var formerFailures = []struct {
 	{name: "a check expected an unregistered broker to be an observer again", seeds: []uint64{8301426}},
 	{name: "a check expected a copy to recognize the records of a reverted copy", seeds: []uint64{8300331}},
 	{name: "a check required a reader to go back for a published record", seeds: []uint64{8800707}},
+	{name: "the operator chose observers among too few brokers", seeds: []uint64{8901476}},
 	{name: "the note of a reversed failover shortened an epoch of the leader", seeds: []uint64{9100229, 9100342}},
 	{name: "the resume offset ignores where a winner without a saved file has diverged", seeds: []uint64{600020}},
 	{name: "a second failover brings back commits that the first had rewound", seeds: []uint64{703035}},

@@ -52,6 +52,9 @@ func (d *drill) perform(ctx context.Context, s step) (outcome, error) {
 	case advice.RemoveThrottle:
 		d.removeThrottles(s.Targets.Topics)
 	case advice.ChooseObserver:
+		if len(d.running(brokers)) <= len(fullBrokers) { // none is left to choose, so the operator adds brokers
+			d.replace(lo.Intersect(brokers, d.stranded))
+		}
 		s.Kind = advice.Protect
 		s.Targets.Brokers = []int32{4}
 		if d.layout.hasSites() {
