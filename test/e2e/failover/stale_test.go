@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
@@ -133,7 +134,8 @@ func TestAnAbandonedTopicGetsNoCommit(t *testing.T) {
 	outcome := s.outcomeOf(exit.Done, fencedFailover...)
 
 	assert.Equal(s, []string{"billing"}, outcome.UnprotectedGroups)
-	commits, err := kadm.NewClient(s.Client()).FetchOffsets(s.Context(), "billing") // s.Admin knows the old coordinator
+	inWest := kadm.NewClient(s.Client(kgo.SeedBrokers(s.Cluster.Node(3).Addr())))
+	commits, err := inWest.FetchOffsets(s.Context(), "billing")
 	require.NoError(s, err)
 	assert.Equal(s, []int32{0}, lo.Keys(commits["former"]))
 }
