@@ -307,8 +307,7 @@ func TestAnElectionOfOnePartitionGuardsAnotherThatWasElectedBefore(t *testing.T)
 	only := func(partition string) command {
 		return elect(failover.Options{Fenced: true, Options: recovery.Options{Selection: []string{partition}}})
 	}
-	for _, test := range lo.CrossJoin2(lo.RangeFrom(int32(1), 8), []int{0, 6}) {
-		n, writtenSince := test.Unpack()
+	check := func(n int32, writtenSince int) {
 		withSites(t, func(c *sites) {
 			c.CreateAssigned("two", []int32{1, 4}, []int32{2, 3, 4})
 			c.SetTopicConfig("two", "min.insync.replicas", "1")
@@ -328,9 +327,13 @@ func TestAnElectionOfOnePartitionGuardsAnotherThatWasElectedBefore(t *testing.T)
 
 			_, _ = c.try(only("two:0")) // it refuses if the broker returns early enough
 
-			assert.Equal(c.t, records, c.Records("two", 1, 4), test)
+			assert.Equal(c.t, records, c.Records("two", 1, 4), "change %d, %d new records", n, writtenSince)
 			assert.Subset(c.t, c.snapshot().Observers.Failovers(), entries, "the guard must be gone")
 		})
+	}
+	for n := range int32(8) {
+		check(n+1, 0)
+		check(n+1, 6)
 	}
 }
 
