@@ -74,22 +74,22 @@ func TestReleaseTasks(t *testing.T) {
 		{
 			name:   "the Go code has changed",
 			change: func(f *releaseFixture) { f.Current.CodeDigest = "later" },
-			want:   []string{"evidence-matrix", "evidence-minimal", "evidence-zookeeper", "evidence-soak"},
+			want:   []string{"evidence-minimal", "evidence-watch", "evidence-matrix", "evidence-zookeeper", "evidence-soak"},
 		},
 		{
 			name:   "a required run is missing",
 			change: func(f *releaseFixture) { f.Runs = f.Runs[1:] },
-			want:   []string{"evidence-matrix"},
+			want:   []string{"evidence-minimal"},
 		},
 		{
 			name:   "a required run is from a dirty tree",
 			change: func(f *releaseFixture) { f.Runs[0].Plan.Commit += "-dirty" },
-			want:   []string{"evidence-matrix"},
+			want:   []string{"evidence-minimal"},
 		},
 		{
 			name:   "a required run is inconclusive",
 			change: func(f *releaseFixture) { f.Runs[0].Outcome.Verdict = scenario.Inconclusive },
-			want:   []string{"evidence-matrix"},
+			want:   []string{"evidence-minimal"},
 		},
 		{
 			name:   "the soak is too short",
