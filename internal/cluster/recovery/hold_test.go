@@ -163,8 +163,7 @@ func TestUncommittedOffsetsStayInvisibleAfterCompaction(t *testing.T) {
 // An earlier election has lost a transaction's offsets together with their marker, which leaves no gap in the log.
 func TestUncommittedOffsetsAreNotTakenForLostOnes(t *testing.T) {
 	withStateLost(t, func(c *sites, markEnd, truncate func()) {
-		c.leadFrom(1, fakekafka.OffsetsTopic)
-		c.leadFrom(2, fakekafka.TransactionsTopic, orders)
+		c.separateCoordinators()
 		c.Write(orders, 9)
 		require.NoError(c.t, c.CommitOffset("etl", orders, 0, 1, -1))
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
@@ -190,8 +189,7 @@ func TestUncommittedOffsetsAreNotTakenForLostOnes(t *testing.T) {
 // After the same loss, the markers are one fewer than the transactions.
 func TestMarkersAreNotCountedAcrossLostOffsets(t *testing.T) {
 	withSites(t, func(c *sites) {
-		c.leadFrom(1, fakekafka.OffsetsTopic)
-		c.leadFrom(2, fakekafka.TransactionsTopic, orders)
+		c.separateCoordinators()
 		c.Write(orders, 9)
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
 		commit := func(offset int64) {
@@ -219,8 +217,7 @@ func TestMarkersAreNotCountedAcrossLostOffsets(t *testing.T) {
 // An earlier election has lost the offsets and the marker of an aborted transaction. The next marker is a commit.
 func TestALaterMarkerAmongTheOffsetsCommitsNoAbortedTransaction(t *testing.T) {
 	withSites(t, func(c *sites) {
-		c.leadFrom(1, fakekafka.OffsetsTopic)
-		c.leadFrom(2, fakekafka.TransactionsTopic, orders)
+		c.separateCoordinators()
 		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "etl"})
 		c.lagOn(fakekafka.OffsetsTopic)
 		require.NoError(c.t, producer.Send(orders, 0, segment.Record{Value: "aborted"}))
@@ -265,6 +262,13 @@ func TestTheOffsetsOfALongTransactionFollowItsSurvivingMarker(t *testing.T) {
 
 		assert.EqualValues(c.t, 10, c.CommittedOffset("etl", "input", 0))
 	})
+}
+
+// separateCoordinators puts the group coordinator on broker 1, and the transaction coordinator and orders on broker 2,
+// so that they can be lost one after the other.
+func (c *sites) separateCoordinators() {
+	c.leadFrom(1, fakekafka.OffsetsTopic)
+	c.leadFrom(2, fakekafka.TransactionsTopic, orders)
 }
 
 // leadFrom creates the topics anew, with one full replica.

@@ -13,8 +13,8 @@ import (
 func (c *Catalog) Digest() string { return c.digest }
 
 // DigestFor returns the hex SHA-256 of the hooks and classes that a target gets. It identifies the target's patch
-// without needing Kafka's sources: equal digests imply equal diffs. A change that affects only other targets, such as
-// those of the other profile, does not change it.
+// without needing Kafka's sources: equal digests imply equal diffs. The digest stays the same if a change affects only
+// other targets, for example only the full profile.
 func (c *Catalog) DigestFor(t versions.Target) string {
 	sum := sha256.New()
 	for _, f := range c.For(t) {
