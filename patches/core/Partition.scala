@@ -321,7 +321,9 @@ if (isNewLeaderEpoch) observerWriteGate.onNewLeaderEpoch(truncationGuard.isClean
 // endregion
 
 // region write-gate-fetch: record the follower's progress, for observer.max.lag.ms
-observerWriteGate.onFetch(replica.brokerId, followerFetchOffsetMetadata.messageOffset)
+// Every fetch visits all idle partitions, where reading the gate would be a cache miss.
+if (ObserverWriteGate.isLagLimitUsed)
+  observerWriteGate.onFetch(replica.brokerId, followerFetchOffsetMetadata.messageOffset)
 
 // endregion
 

@@ -80,6 +80,11 @@ public final class ObserverWriteGate {
         this.replica = replica;
     }
 
+    /** Whether any topic has a lag limit. Otherwise, {@link #onFetch} has no effect. */
+    public static boolean isLagLimitUsed() {
+        return ObserverConfig.current().uses(ObserverSettings.Setting.MAX_LAG_MS);
+    }
+
     /** Call on both leaders and followers, because followers also track the lag of the remote copies. */
     public void onNewLeaderEpoch(boolean isClean) {
         epochPublishedMs = ObserverLeaseClock.nextPublicationMs;
