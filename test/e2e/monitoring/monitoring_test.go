@@ -103,12 +103,15 @@ func TestMonitoring(t *testing.T) {
 
 	// From here on, faults are not repaired. This topic is the first fault: its single full replica degrades the cluster.
 	l := m.NewLedger("ledger", 4)
+	m.ConfigureTopics("min.insync.replicas", "1", "orders")
+	m.inject("power loss", func() { m.PowerLoss(framework.Kept, l) },
+		"watch/KafkaPartitionsOffline", "jmx/KafkaPartitionsOffline")
+	// watch attempts no action until it has recorded the loss of a broker, so the audit log must fail after that.
 	m.inject("unwritable audit log", func() {
 		require.NoError(t, os.Symlink(t.TempDir(), m.auditLog+".new"))
 		require.NoError(t, os.Rename(m.auditLog+".new", m.auditLog))
 	}, "watch/ObserverWatchAuditLogUnwritable")
-	m.inject("power loss", func() { m.PowerLoss(framework.Kept, l) },
-		"watch/KafkaPartitionsOffline", "jmx/KafkaPartitionsOffline",
+	m.inject("too few in-sync replicas", func() { m.ConfigureTopics("min.insync.replicas", "2", "orders") },
 		"watch/KafkaPartitionsUnderMinIsr", "jmx/KafkaPartitionsUnderMinIsr", "watch/ObserverWatchActionFailed")
 	m.inject("automatic promotion", func() { m.Set("observer.promotion", "under-min-isr") },
 		"watch/KafkaObserverPromoted", "jmx/KafkaObserverPromoted")
