@@ -80,6 +80,10 @@ func TestMonitoring(t *testing.T) {
 	m.Delete("new")
 	m.awaitHealthy()
 
+	m.inject("forgotten promotion", func() { m.Set("observer.broker.ids", "") }, "jmx/KafkaPartitionsUnprotected")
+	m.Set("observer.broker.ids", "4")
+	m.awaitHealthy()
+
 	m.inject("offline observer of idle partitions", func() { m.Kill(4) },
 		"watch/KafkaObserverUnhealthy", "jmx/KafkaObserverUnhealthy",
 		"watch/KafkaBrokerOffline", "jmx/KafkaBrokerOffline", "jmx/KafkaNodeDown")
