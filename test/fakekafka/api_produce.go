@@ -139,6 +139,7 @@ func (c *Cluster) appendAsLeader(p *partition, raw []byte, records []segment.Rec
 			records:       records,
 			raw:           raw,
 		}
+		l.maybeRoll(b, p.topic.segmentMs)
 		l.append(b)
 		c.replicate(p)
 	}

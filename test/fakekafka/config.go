@@ -31,6 +31,7 @@ var topicDefaults = map[string]string{
 	"delete.retention.ms":    "86400000",
 	"compression.type":       "producer",
 	"segment.bytes":          "1073741824",
+	"segment.ms":             "604800000",
 	"max.message.bytes":      "1048588",
 	"message.timestamp.type": "CreateTime",
 	"remote.storage.enable":  "false",
@@ -101,6 +102,7 @@ type settings struct {
 	minISR       int
 	unclean      bool
 	compact      bool
+	segmentMs    int64
 }
 
 func (c *Cluster) applyConfigs() {
@@ -124,6 +126,7 @@ func (c *Cluster) resolveSettings(t *topic) {
 	t.minISR, _ = strconv.Atoi(value(minISRKey))
 	t.unclean = value(uncleanKey) == "true"
 	t.compact = strings.Contains(value(cleanupKey), "compact")
+	t.segmentMs, _ = strconv.ParseInt(value("segment.ms"), 10, 64)
 
 	override := "observer.topic." + t.name + "."
 	setting := func(name, unset string) string {

@@ -54,7 +54,7 @@ type log struct {
 	end           int64
 	highWatermark int64
 	transactional bool  // a transactional batch has been appended
-	activeSegment int64 // the base offset of the active segment; only compact rolls a segment
+	activeSegment int64 // the base offset of the active segment; see maybeRoll and compact
 
 	// divergedFrom is the offset of the first diverged record, and saveState is "saved", "unsaved" or "compacted". A
 	// stopped replica reports both in observer.state.diverged.
@@ -84,6 +84,16 @@ func (l *log) append(b *batch) {
 	l.batches = append(l.batches, b)
 	l.end = b.end
 	l.transactional = l.transactional || b.transactional
+}
+
+// maybeRoll starts a new segment if the next batch is more than segmentMs newer than the active segment's first one. It
+// models LogSegment.shouldRoll.
+func (l *log) maybeRoll(next *batch, segmentMs int64) {
+	const writeLatencyMs = 2 // a fake clock stands still between consecutive writes
+	active := l.from(l.activeSegment)
+	if len(active) > 0 && next.timestamp+writeLatencyMs-active[0].timestamp > segmentMs {
+		l.activeSegment = next.base
+	}
 }
 
 // from returns the batches that end after offset.

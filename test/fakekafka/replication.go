@@ -320,6 +320,7 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 			c.throttledAt = time.Now()
 			return false
 		}
+		l.maybeRoll(b, p.topic.segmentMs)
 		l.append(b)
 	}
 	return true
