@@ -49,6 +49,34 @@ func TestRebuildWithOfflineBroker(t *testing.T) {
 	})
 }
 
+// The steps that status advises are independent, so a salvage among them would be repeated for as long as the broker is
+// away, and would export the same records each time.
+func TestStatusAdvisesSalvageOnlyIfItCanProgress(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.write(5)
+		c.divergeUnsaved()
+		c.Kill(3)
+		c.requireAdvice(advice.StartBrokers, advice.Salvage)
+		c.run(exit.Done, "salvage")
+		c.requireAdvice(advice.StartBrokers)
+		require.Equal(c.t, []int32{3}, c.status(exit.Failed).Recovery.Blockers)
+
+		// After a second loss, the observer has records that are in no export.
+		c.Kill(1, 2)
+		c.LoseTail(5, 1, 2)
+		c.Start(1, 2)
+		c.requireAdvice(advice.StartBrokers, advice.Salvage)
+		c.run(exit.Done, "salvage")
+		c.requireAdvice(advice.StartBrokers)
+
+		c.ReplaceDisk(3)
+		c.Start(3)
+		c.requireAdvice(advice.Salvage)
+		c.run(exit.Done, "salvage")
+		c.run(exit.Done, "status")
+	})
+}
+
 func TestRebuildNeedsExport(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.diverge()
@@ -161,7 +189,14 @@ func TestIncompleteObserver(t *testing.T) {
 		require.NotContains(t, c.status(exit.Failed).Findings.IDs(), status.ID("observer-behind"))
 		c.SetTopicConfig("orders", "retention.ms", "-1")
 		require.Contains(t, c.status(exit.Failed).Findings.IDs(), status.ID("observer-behind"))
-		c.run(exit.Done, "salvage --yes --empty-observers --export-dir "+t.TempDir())
+
+		// Kafka would not remove the replica while a full replica is offline.
+		c.Kill(3)
+		c.run(exit.Done, "salvage --yes --empty-observers --export-dir "+t.TempDir(), "start or replace broker 3")
+		c.requireAdvice(advice.StartBrokers, advice.Lag)
+		c.Start(3)
+		c.requireAdvice(advice.Lag, advice.Salvage)
+		c.run(exit.Done, "salvage")
 		require.Len(t, c.Records("orders", 0, 4), 8)
 		c.run(exit.Done, "status")
 	})

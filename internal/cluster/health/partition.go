@@ -201,6 +201,16 @@ func (p Partition) promoteBelow(promoted []int32) int {
 // its observers join the ISR under any policy.
 func (p Partition) HasTooFewFullReplicas() bool { return p.fullReplicas(nil) < p.MinISR() }
 
+// BlocksRemoval reports whether the replica must join the ISR before Kafka completes the removal of another replica.
+func (p Partition) BlocksRemoval(broker int32) bool {
+	return !p.InISR(broker) && (!p.IsObserver(broker) || p.HasTooFewFullReplicas())
+}
+
+// OfflineBlockers returns the offline replicas that keep any other replica from being deleted and copied again.
+func (p Partition) OfflineBlockers() []int32 {
+	return lo.Filter(p.Replicas, func(broker int32, _ int) bool { return p.IsOffline(broker) && p.BlocksRemoval(broker) })
+}
+
 // AlwaysPromotes reports whether observers belong in the ISR even while all full replicas are in sync.
 func (p Partition) AlwaysPromotes() bool { return p.promoteBelow(nil) == always }
 

@@ -3,6 +3,8 @@ package recovery
 import (
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -45,7 +47,12 @@ func (r *Run) NextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 		}
 	}
 
-	steps := r.StartStopped(open, slices.Concat(open.Awaited, needed), advice.ReplicatesNewLeaders)
+	steps := r.StartStopped(open, slices.Concat(open.Awaited, open.Blockers, needed), advice.ReplicatesNewLeaders)
+	if len(steps) > 0 { // the later steps follow the start of these brokers
+		open = new(*open)
+		open.Blockers = lo.Without(open.Blockers, steps[0].Targets.Brokers...)
+	}
+
 	diverged, _ := triage.DivergedReplicas(r.Snapshot, nil)
 	if len(triage.SoleCopies(diverged, r.State)) > 0 { // salvage would refuse
 		return append(steps, advice.Step{Kind: advice.Status})

@@ -91,9 +91,6 @@ func replicasBehind(f *facts, match func(fault) bool) *Finding {
 		finding.advise(advice.RemoveThrottle, advice.Targets{Topics: throttled},
 			advice.Forecast{Effect: advice.RemovesForeignThrottle})
 	}
-	if slices.ContainsFunc(faults, func(r fault) bool { return r.Cause == health.CauseIncomplete }) {
-		finding.advise(advice.Salvage, advice.Targets{}, advice.Forecast{Effect: advice.RebuildsIncomplete})
-	}
 	isKeptOut := func(r fault) bool { return r.Condition == health.CaughtUp }
 	if o := &f.snapshot.Observers; o.UsesFile() && !o.ZooKeeper && slices.ContainsFunc(faults, isKeptOut) {
 		finding.advise(advice.CheckControllerFiles, advice.Targets{}, advice.Forecast{Effect: advice.AdmitsPromoted})

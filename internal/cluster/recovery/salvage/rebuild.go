@@ -54,6 +54,10 @@ func replicaOf(d triage.DivergedReplica) state.Replica {
 	return state.Replica{PartitionID: d.PartitionID, Broker: d.Observer.Broker}
 }
 
+func replicasOf(all []triage.DivergedReplica) []state.Replica {
+	return lo.Map(all, func(d triage.DivergedReplica, _ int) state.Replica { return replicaOf(d) })
+}
+
 func (s *salvageRun) droppable(exports *exportResult, replicas []triage.DivergedReplica) []triage.DivergedReplica {
 	return lo.Filter(replicas, func(d triage.DivergedReplica, _ int) bool { return s.mayDrop(exports, d.PartitionID) })
 }
@@ -131,6 +135,7 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 		return err
 	}
 
+	left := queue
 	for len(queue) > 0 {
 		if err := s.refresh(ctx); err != nil {
 			return err
@@ -138,6 +143,7 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 
 		var round []triage.DivergedReplica
 		round, queue = s.nextRound(queue)
+		left = lo.WithoutBy(left, replicaOf, replicasOf(round)...)
 		if err := s.throttle(ctx, round, s.options.CopyRate); err != nil {
 			return err
 		}
@@ -150,7 +156,16 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 	}
 
 	s.State.Copies.Running = nil
+	s.State.Copies.Deferred = state.Fingerprint(lossesOn(left))
 	return nil
+}
+
+// lossesOn returns the lost records of the replicas that have any.
+func lossesOn(replicas []triage.DivergedReplica) []state.Unexported {
+	return lo.FilterMap(replicas, func(d triage.DivergedReplica, _ int) (state.Unexported, bool) {
+		loss := state.LossOn(d.PartitionID, d.Observer)
+		return state.Unexported{Loss: loss, Broker: d.Observer.Broker}, d.Observer.Diverged
+	})
 }
 
 // planUnblocking returns the topics whose min.insync.replicas must be lowered to avoid a deadlock. While a partition
@@ -293,7 +308,7 @@ func (s *salvageRun) deleteAndAdd(ctx context.Context, replicas []triage.Diverge
 	}
 
 	s.State.TemporaryOverrides = state.NewOverrides(s.Snapshot, plan)
-	s.State.Copies.Running = lo.Map(replicas, func(d triage.DivergedReplica, _ int) state.Replica { return replicaOf(d) })
+	s.State.Copies.Running = replicasOf(replicas)
 	if err := s.Store.Save(ctx); err != nil {
 		return err
 	}

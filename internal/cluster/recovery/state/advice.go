@@ -96,7 +96,7 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 
 	// One salvage step is enough. It does all the work that is possible on its machine, and then prints further advice.
 	switch {
-	case o.Diverged > 0:
+	case o.Diverged > 0 && !o.IsBlocked():
 		return []advice.Step{o.DivergenceStep(s)}
 	case o.Phase == Salvaging:
 		return []advice.Step{salvage(advice.Targets{Brokers: o.SavingBrokers()}, advice.ResumesRecovery)}
@@ -104,8 +104,10 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 		return []advice.Step{salvage(advice.Targets{Brokers: o.SavingBrokers()}, advice.RecoversRecords)}
 	case len(o.Exports) > 0:
 		return []advice.Step{salvage(advice.Targets{Host: o.Exports[0].Host}, advice.RecoversRecords)}
-	case len(o.Stale) > 0:
+	case len(o.Stale) > 0 && !o.IsBlocked():
 		return []advice.Step{salvage(advice.Targets{}, advice.CopiesStale)}
+	case o.Incomplete > 0 && !o.IsBlocked():
+		return []advice.Step{salvage(advice.Targets{}, advice.RebuildsIncomplete)}
 	case len(o.UndecidedGroups) > 0:
 		return []advice.Step{salvage(advice.Targets{Groups: o.UndecidedGroups}, advice.RewindsGroups)}
 	case o.NeedsRepair():
@@ -131,8 +133,8 @@ func (o *Outstanding) Steps(s *kafka.Snapshot) []advice.Step {
 			Kind:     advice.WriteOff,
 			Forecast: advice.Forecast{Condition: advice.IfDisksLost, LostDisks: o.Awaited, Effect: advice.DiscardsRecords},
 		}}
-	case !canRestore && (len(o.WrittenOff) > 0 || lacksBroker): // 'status' explains how to start or replace them
-		return nil
+	case !canRestore && (len(o.WrittenOff) > 0 || lacksBroker || o.IsBlocked()):
+		return nil // 'status' explains how to start or replace the brokers
 	case len(lacking) > 0 && !canRestore:
 		return []advice.Step{{
 			Kind:     advice.AddReplicas,
@@ -196,6 +198,8 @@ func (o *Outstanding) Findings() []string {
 	add(o.TemporaryOverrides, "Observer settings or assignments have temporary values.")
 	add(len(o.Stale) > 0, "Compacted topics on %s may still have keys that were deleted during the outage.",
 		textutil.Brokers(o.Stale))
+	add(o.IsBlocked(), "salvage can copy the remaining replicas only while the full replicas are in sync, so start or "+
+		"replace %s.", textutil.Brokers(o.Blockers))
 	add(len(o.Holders) > 0, "Acknowledged records may exist only on %s.", textutil.Brokers(o.Holders))
 	add(len(o.WrittenOff) > 0, "Written off, but not replaced yet: %s.", textutil.Brokers(o.WrittenOff))
 	hasSaved, saving := len(o.Saved) > 0 && o.Diverged == 0, textutil.Brokers(o.SavingBrokers())

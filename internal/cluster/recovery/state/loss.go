@@ -2,9 +2,13 @@ package state
 
 import (
 	"cmp"
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/samber/lo"
 
@@ -60,6 +64,20 @@ func Diverged(s *kafka.Snapshot) (all []Unexported) {
 		}
 	}
 	return all
+}
+
+// Fingerprint identifies a set of losses in a few bytes, regardless of their order. It is empty for the empty set.
+func Fingerprint(losses []Unexported) string {
+	if len(losses) == 0 {
+		return ""
+	}
+
+	lines := lo.Map(losses, func(u Unexported, _ int) string {
+		return fmt.Sprintln(u.Topic, u.Partition, u.Broker, u.Epoch, u.From, u.Until)
+	})
+	slices.Sort(lines)
+	sum := sha256.Sum256([]byte(strings.Join(lines, "")))
+	return base64.RawURLEncoding.EncodeToString(sum[:9])
 }
 
 // findUnexported returns the sorted ranges of lost records in diverged replicas and saved files. It skips files that

@@ -57,7 +57,7 @@ func TestNoFieldAppliesToANewTopicOfTheSameName(t *testing.T) {
 	for _, field := range []any{
 		&state.Phase, &state.Owner, &state.Exports, &state.Salvaged, &rewinds.Done,
 		&rewinds.Undecided, &rewinds.Waiting, &state.TemporaryOverrides.Config, &state.TemporaryOverrides.Guards,
-		&state.MaxLag,
+		&state.MaxLag, &state.Copies.Deferred,
 	} {
 		reflect.ValueOf(field).Elem().SetZero()
 	}

@@ -42,6 +42,12 @@ type Outstanding struct {
 	Stalled []int32 `json:"-"`
 	// Stale lists the brokers whose replicas may have missed tombstones; see [State.StaleReplicas].
 	Stale []int32 `json:"stale,omitempty"`
+	// Incomplete counts the replicas that lack their leader's oldest records. They keep the recovery open, because
+	// without one they look as if retention had removed those records.
+	Incomplete int `json:"incomplete,omitempty"`
+	// Blockers lists the brokers whose offline replicas keep all diverged, stale and incomplete replicas from being
+	// copied again. It is empty while a salvage could still export or repair one of them.
+	Blockers []int32 `json:"blockers,omitempty"`
 	// Saved maps each broker to its saved files that are neither exported nor written off.
 	Saved map[int32][]kafka.SavedRecords `json:"saved,omitempty"`
 	// SavedUncommitted is set if the records in Saved are known to be uncommitted writes from a change of leader.
@@ -91,6 +97,8 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Phase:              state.Phase,
 		Stale:              slices.Sorted(slices.Values(stale)),
 		Stalled:            state.Stalled,
+		Incomplete:         len(incompleteReplicas(s)),
+		Blockers:           state.blockers(s),
 		Began:              kafka.Known(state.Began),
 		Interrupted:        state.Running,
 		ReturnedEarly:      state.ReturnedEarly(s),
@@ -110,6 +118,40 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		MinISR:             state.MinISR,
 		MaxLag:             len(state.MaxLag) > 0,
 	}
+}
+
+func incompleteReplicas(s *kafka.Snapshot) (replicas []Replica) {
+	for p := range health.Partitions(s) {
+		for _, log := range p.Logs {
+			if p.Replica(log.Broker).Cause == health.CauseIncomplete {
+				replicas = append(replicas, Replica{PartitionID: p.PartitionID(), Broker: log.Broker})
+			}
+		}
+	}
+	return replicas
+}
+
+// blockers computes [Outstanding.Blockers].
+func (state *State) blockers(s *kafka.Snapshot) (brokers []int32) {
+	diverged := Diverged(s)
+	if len(diverged) > 0 && Fingerprint(diverged) != state.Copies.Deferred {
+		return nil
+	}
+
+	replicas := slices.Concat(state.StaleReplicas(s), incompleteReplicas(s))
+	for _, d := range diverged {
+		replicas = append(replicas, Replica{PartitionID: d.PartitionID, Broker: d.Broker})
+	}
+	for _, r := range replicas {
+		p, _ := health.Find(s, r.PartitionID)
+		offline := p.OfflineBlockers()
+		if len(offline) == 0 {
+			return nil
+		}
+		brokers = lo.Union(brokers, offline)
+	}
+	slices.Sort(brokers)
+	return brokers
 }
 
 // Awaited returns the brokers that were offline during an election, and whose records are not accounted for yet. A
@@ -267,7 +309,14 @@ func (o *Outstanding) SavingBrokers() []int32 { return slices.Sorted(maps.Keys(o
 
 // NeedsRepair reports whether there is work that a salvage can do on any machine, without waiting for a broker.
 func (o *Outstanding) NeedsRepair() bool {
-	return o.Diverged > 0 || len(o.Stale) > 0 || o.Groups || o.Transactions || o.TemporaryOverrides
+	canRebuild := o.Diverged+len(o.Stale)+o.Incomplete > 0 && !o.IsBlocked()
+	return canRebuild || o.Groups || o.Transactions || o.TemporaryOverrides
+}
+
+// IsBlocked reports whether the replicas that are left to repair all wait for [Outstanding.Blockers]. The receiver may
+// be nil.
+func (o *Outstanding) IsBlocked() bool {
+	return o != nil && len(o.Blockers) > 0
 }
 
 // MissesRecords reports whether acknowledged records may exist that the leaders lack.
@@ -280,7 +329,8 @@ func (o *Outstanding) Relaxed() bool { return len(o.MinISR) > 0 || o.MaxLag }
 
 // Finished reports whether the recovery can be closed.
 func (o *Outstanding) Finished() bool {
-	return o.Interrupted == nil && !o.NeedsRepair() && !o.MissesRecords() && !o.Relaxed() && len(o.WrittenOff) == 0
+	awaitsBrokers := o.IsBlocked() || len(o.WrittenOff) > 0
+	return o.Interrupted == nil && !o.NeedsRepair() && !o.MissesRecords() && !o.Relaxed() && !awaitsBrokers
 }
 
 // Restorable reports whether the topic would accept writes with its original min.insync.replicas, or is gone.

@@ -263,3 +263,15 @@ func TestASettledFileIsForgottenOnlyOnceItIsGone(t *testing.T) {
 		})
 	}
 }
+
+func TestStaleReplicaWaitsForAnOfflineBroker(t *testing.T) {
+	s := kafkatest.Snapshot(t, eastOnline+"broker 4 west dead\n"+
+		"orders-0 min=1 replicas=3,4,1,2 isr=3,1,2 ends=1:120/2,2:120/2,3:120/2")
+	s.Topics[0].Compacted = true
+	open := failedOver().Outstanding(s, nil)
+
+	require.NotEmpty(t, open.Stale)
+	assert.Equal(t, []int32{4}, open.Blockers)
+	assert.Empty(t, open.Steps(s))
+	assert.False(t, open.Finished())
+}

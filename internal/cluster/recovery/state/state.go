@@ -133,6 +133,8 @@ type Copies struct {
 	Running []Replica `json:"running,omitempty"`
 	// Done lists the replicas that were copied since their broker returned; see [State.StaleReplicas].
 	Done []Replica `json:"done,omitempty"`
+	// Deferred is the [Fingerprint] of the diverged replicas that the last salvage has exported, but could not delete.
+	Deferred string `json:"deferred,omitempty"`
 }
 
 // Command holds the arguments that resume a failover. Racks is empty for 'failover --elect-only'.

@@ -133,9 +133,7 @@ func CompetingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
 
 // BlockingBrokers returns the brokers that must join the ISRs before Kafka completes the removal of diverged replicas.
 func BlockingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
-	return remainingWhere(s, diverged, func(p health.Partition, b int32) bool {
-		return !p.InISR(b) && (!p.IsObserver(b) || p.HasTooFewFullReplicas())
-	})
+	return remainingWhere(s, diverged, health.Partition.BlocksRemoval)
 }
 
 // PlanDiscard plans to delete diverged replicas by removing them from the assignments. The caller adds them again.
