@@ -14,7 +14,7 @@ import (
 	"observer-patch/test/fakekafka"
 )
 
-func (c console) requireAdvice(want ...advice.Kind) {
+func (c *incident) requireAdvice(want ...advice.Kind) {
 	c.t.Helper()
 	steps := lo.FlatMap(c.status(exit.Failed).Advice, func(p advice.Procedure, _ int) []advice.Step { return p.Steps })
 	require.Equal(c.t, want, lo.Map(steps, func(s advice.Step, _ int) advice.Kind { return s.Kind }))

@@ -2,6 +2,7 @@ package observerctl_test
 
 import (
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -49,31 +50,117 @@ func TestRebuildWithOfflineBroker(t *testing.T) {
 	})
 }
 
-// The steps that status advises are independent, so a salvage among them would be repeated for as long as the broker is
+// loseCompactedRecords leaves observer 4 with a replica that must be copied again, and stops broker 3.
+func (c *incident) loseCompactedRecords() {
+	c.write(5)
+	c.SetTopicConfig("orders", "cleanup.policy", "compact")
+	c.Compact("orders")
+	c.diverge()
+	c.Kill(3)
+}
+
+// The steps that status advises are independent. A salvage among them would be repeated for as long as the broker is
 // away, and would export the same records each time.
 func TestStatusAdvisesSalvageOnlyIfItCanProgress(t *testing.T) {
+	tests := []struct {
+		name string
+		then func(*incident)
+		want bool
+	}{
+		{name: "nothing changes", then: func(*incident) {}},
+		{name: "the broker returns", then: func(c *incident) { c.Start(3) }, want: true},
+		{
+			name: "the leader loses more records",
+			then: func(c *incident) {
+				c.Kill(1, 2)
+				c.LoseTail(5, 1, 2)
+				c.Start(1, 2)
+			},
+			want: true,
+		},
+		{
+			name: "a new topic of the same name loses the same offsets",
+			then: func(c *incident) {
+				c.Start(3)
+				c.DeleteTopic("orders")
+				c.CreateTopic("orders", 1, oneObserver)
+				c.write(5)
+				c.loseCompactedRecords()
+			},
+			want: true,
+		},
+		{
+			name: "a salvage is interrupted",
+			then: func(c *incident) { require.True(c.t, c.crash("salvage", 3)) },
+			want: true,
+		},
+		{
+			name: "a full replica saves records of another topic",
+			then: func(c *incident) {
+				c.CreateTopic("payments", 1, []int32{1, 2})
+				c.Write("payments", 5)
+				c.Kill(1, 2)
+				c.Truncate("payments", 0, 1, 2)
+				c.Start(1)
+				if c.Partition("payments", 0).Leader != 1 {
+					payments := []kafka.PartitionID{{Topic: "payments"}}
+					require.NoError(c.t, kafka.NewClient(c.Cluster).ElectLeaders(c.t.Context(), kafka.Unclean, payments))
+				}
+				c.Start(2)
+				require.Len(c.t, c.SavedRecords("payments", 0, 2), 3)
+			},
+			want: true,
+		},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+				c.loseCompactedRecords()
+				require.True(c.t, c.isAdvised(advice.Salvage))
+				c.run(exit.Done, "salvage")
+
+				test.then(c)
+				require.Equal(c.t, test.want, c.isAdvised(advice.Salvage))
+			})
+		})
+	}
+}
+
+func (c console) isAdvised(kind advice.Kind) bool {
+	return slices.ContainsFunc(c.statusSteps(), func(s advice.Step) bool { return s.Kind == kind })
+}
+
+func TestReplicaThatSavesItsRecordsLateNeedsNoOtherBroker(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-		c.write(5)
 		c.divergeUnsaved()
 		c.Kill(3)
-		c.requireAdvice(advice.StartBrokers, advice.Salvage)
 		c.run(exit.Done, "salvage")
-		c.requireAdvice(advice.StartBrokers)
-		require.Equal(c.t, []int32{3}, c.status(exit.Failed).Recovery.Blockers)
+		require.False(c.t, c.isAdvised(advice.Salvage))
 
-		// After a second loss, the observer has records that are in no export.
-		c.Kill(1, 2)
-		c.LoseTail(5, 1, 2)
-		c.Start(1, 2)
-		c.requireAdvice(advice.StartBrokers, advice.Salvage)
-		c.run(exit.Done, "salvage")
-		c.requireAdvice(advice.StartBrokers)
+		c.SetDefault(kafka.SavedMaxBytesKey, "100000000")
+		time.Sleep(time.Minute)
+		require.True(c.t, c.isAdvised(advice.Salvage))
+		c.run(exit.Done, "salvage", "The recovery is finished")
+	})
+}
 
-		c.ReplaceDisk(3)
-		c.Start(3)
-		c.requireAdvice(advice.Salvage)
+func TestRebuildWaitsForAFailedLogDirectory(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.divergeUnsaved()
+		c.FailLogDir(3, 0)
 		c.run(exit.Done, "salvage")
-		c.run(exit.Done, "status")
+		require.True(c.t, c.isAdvised(advice.RestartBrokers))
+		require.False(c.t, c.isAdvised(advice.Salvage))
+	})
+}
+
+func TestDeferredRebuildKeepsMinISR(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.divergeUnsaved()
+		c.SetTopicConfig("orders", "min.insync.replicas", "4")
+		c.Kill(3)
+		c.run(exit.Done, "salvage")
+		require.Equal(c.t, "4", c.TopicConfigs("orders")["min.insync.replicas"])
 	})
 }
 
@@ -193,9 +280,17 @@ func TestIncompleteObserver(t *testing.T) {
 		// Kafka would not remove the replica while a full replica is offline.
 		c.Kill(3)
 		c.run(exit.Done, "salvage --yes --empty-observers --export-dir "+t.TempDir(), "start or replace broker 3")
-		c.requireAdvice(advice.StartBrokers, advice.Lag)
+		require.False(t, c.isAdvised(advice.Salvage))
+
+		// The recovery also stays open while the replica is offline or in the ISR, where its log is not compared.
+		c.Kill(4)
+		c.run(exit.Done, "salvage")
+		c.Start(4)
+		c.run(exit.Done, "promote 4")
+		c.run(exit.Done, "salvage")
 		c.Start(3)
-		c.requireAdvice(advice.Lag, advice.Salvage)
+		c.run(exit.Done, "demote 4")
+		require.True(t, c.isAdvised(advice.Salvage))
 		c.run(exit.Done, "salvage")
 		require.Len(t, c.Records("orders", 0, 4), 8)
 		c.run(exit.Done, "status")

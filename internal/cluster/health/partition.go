@@ -206,9 +206,12 @@ func (p Partition) BlocksRemoval(broker int32) bool {
 	return !p.InISR(broker) && (!p.IsObserver(broker) || p.HasTooFewFullReplicas())
 }
 
-// OfflineBlockers returns the offline replicas that keep any other replica from being deleted and copied again.
-func (p Partition) OfflineBlockers() []int32 {
-	return lo.Filter(p.Replicas, func(broker int32, _ int) bool { return p.IsOffline(broker) && p.BlocksRemoval(broker) })
+// OfflineBlockers returns the offline replicas that keep the given one from being deleted and copied again. That can be
+// the replica itself.
+func (p Partition) OfflineBlockers(replica int32) []int32 {
+	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
+		return p.IsOffline(broker) && (broker == replica || p.BlocksRemoval(broker))
+	})
 }
 
 // AlwaysPromotes reports whether observers belong in the ISR even while all full replicas are in sync.

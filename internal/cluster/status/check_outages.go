@@ -167,10 +167,12 @@ func checkReplicaDiverged(f *facts) *Finding {
 	if len(demote.Targets.Brokers) > 0 && f.refusalOf(demote) == nil {
 		finding.advise(demote.Kind, demote.Targets, advice.Forecast{Effect: advice.RestoresGuard})
 	}
-	// Do not advise a salvage that would achieve nothing, or would refuse because an observer holds the only copy of a
-	// log. The manual steps of the minimal profile are the same in all cases.
-	canSalvage := len(f.divergence.soleCopies) == 0 && !f.Recovery.IsBlocked()
-	if canSalvage || f.minimal {
+	// Salvage refuses to truncate an observer that holds the only copy of a log, so do not advise it in that case. The
+	// manual steps of the minimal profile are the same in both cases.
+	switch {
+	case f.Recovery.IsBlocked(): // only the other work of the recovery is possible
+		finding.Advice = append(finding.Advice, f.Recovery.Steps(f.snapshot)...)
+	case len(f.divergence.soleCopies) == 0 || f.minimal:
 		finding.Advice = append(finding.Advice, f.Recovery.DivergenceStep(f.snapshot))
 	}
 	return finding

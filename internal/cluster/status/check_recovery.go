@@ -183,7 +183,7 @@ func checkRecordsUnsaved(f *facts) *Finding {
 		stopped, _ := p.Stopped(id)
 		return stopped.Tail == kafka.TailUnsaved
 	})
-	if len(brokers) == 0 {
+	if len(brokers) == 0 || f.Recovery.IsBlocked() { // a blocked recovery has exported the records
 		return nil
 	}
 

@@ -181,7 +181,7 @@ func chooseSteps(f *facts, findings Findings) []advice.Step {
 		return findings.adviceOf(controllerUnresponsive, quorumLost)
 	case f.rejecting() > 0:
 		return outageSteps(f, findings)
-	case f.hasDiverged():
+	case f.hasDiverged() && !f.Recovery.IsBlocked():
 		return slices.Concat(findings.in(nodeStage).advice(), findings.adviceOf(replicaDiverged))
 	case f.Hanging > 0:
 		return findings.in(nodeStage, replicaStage).advice()

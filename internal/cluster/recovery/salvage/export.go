@@ -102,6 +102,7 @@ func (s *salvageRun) mayDrop(exports *exportResult, id kafka.PartitionID) bool {
 func (s *salvageRun) recordLoss(ctx context.Context, exports *exportResult) error {
 	s.State.UpdateResumeOffsets(s.Snapshot, s.Store.Settled)
 	s.recordTruncations()
+	s.State.Copies.Incomplete = lo.Union(s.State.Copies.Incomplete, s.State.IncompleteReplicas(s.Snapshot))
 	if err := s.State.Exports.Remember(exports.fresh); err != nil {
 		return err
 	}

@@ -35,10 +35,13 @@ func (s *salvageRun) planRebuild(diverged []triage.DivergedReplica) (inPlace, co
 	exportable := lo.Filter(diverged, func(d triage.DivergedReplica, _ int) bool { return d.Observer.Common.Known })
 
 	replicas := triage.WithIncomplete(s.Snapshot, s.Selection, exportable)
-	for _, stale := range s.State.StaleReplicas(s.Snapshot) {
-		p, _ := health.Find(s.Snapshot, stale.PartitionID)
-		if s.Selection.Selects(p) && p.Replica(stale.Broker).Condition.Redundant() {
-			replicas = append(replicas, triage.NewDivergedReplica(p, stale.Broker))
+	incomplete := s.State.IncompleteReplicas(s.Snapshot)
+	for _, r := range slices.Concat(incomplete, s.State.StaleReplicas(s.Snapshot)) {
+		p, _ := health.Find(s.Snapshot, r.PartitionID)
+		if s.Selection.Selects(p) && p.Replica(r.Broker).Condition.Redundant() {
+			d := triage.NewDivergedReplica(p, r.Broker)
+			d.Observer.Incomplete = slices.Contains(incomplete, r)
+			replicas = append(replicas, d)
 		}
 	}
 
@@ -156,7 +159,7 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 	}
 
 	s.State.Copies.Running = nil
-	s.State.Copies.Deferred = state.Fingerprint(lossesOn(left))
+	s.State.Copies.Deferred = state.Fingerprint(s.Snapshot, lossesOn(left))
 	return nil
 }
 
@@ -171,7 +174,7 @@ func lossesOn(replicas []triage.DivergedReplica) []state.Unexported {
 // planUnblocking returns the topics whose min.insync.replicas must be lowered to avoid a deadlock. While a partition
 // has fewer full replicas than min.insync.replicas, Kafka removes a replica only when all other replicas are in sync. A
 // diverged replica never catches up, so two diverged replicas would block each other's removal. With a lower
-// min.insync.replicas, Kafka does not wait for observers.
+// min.insync.replicas, Kafka does not wait for observers. It always waits for an offline full replica.
 func (s *salvageRun) planUnblocking() []state.MinISR {
 	diverged := map[kafka.PartitionID][]int32{}
 	lowered := state.Lowering{}
@@ -183,7 +186,8 @@ func (s *salvageRun) planUnblocking() []state.MinISR {
 		p, _ := health.Find(s.Snapshot, d.PartitionID)
 		removesFull := !lo.EveryBy(diverged[d.PartitionID], p.IsObserver)
 		hasTooFew := p.HasTooFewFullReplicas() || removesFull && p.FullInSync() < p.MinISR()
-		if len(diverged[d.PartitionID]) > 1 && hasTooFew {
+		isOfflineFull := func(broker int32) bool { return p.IsOffline(broker) && !p.IsObserver(broker) }
+		if len(diverged[d.PartitionID]) > 1 && hasTooFew && !slices.ContainsFunc(p.Replicas, isOfflineFull) {
 			lowered.Add(p.Topic, max(1, p.FullInSync()))
 		}
 	}
@@ -334,6 +338,7 @@ func (s *salvageRun) delete(
 	}
 
 	s.State.Copies.Done = lo.Union(s.State.Copies.Done, s.State.Copies.Running)
+	s.State.Copies.Incomplete = lo.Without(s.State.Copies.Incomplete, s.State.Copies.Running...)
 	return nil
 }
 

@@ -198,11 +198,13 @@ func (o *Outstanding) Findings() []string {
 	add(o.TemporaryOverrides, "Observer settings or assignments have temporary values.")
 	add(len(o.Stale) > 0, "Compacted topics on %s may still have keys that were deleted during the outage.",
 		textutil.Brokers(o.Stale))
-	add(o.IsBlocked(), "salvage can copy the remaining replicas only while the full replicas are in sync, so start or "+
-		"replace %s.", textutil.Brokers(o.Blockers))
+	add(o.Incomplete > 0, "The leaders' oldest records are missing on %s.", textutil.Count(o.Incomplete, "replica"))
+	add(o.IsBlocked() && o.Diverged > 0, "The records of the diverged replicas have been exported.")
+	add(o.IsBlocked(), "The remaining replicas can be copied again once those on %s are back or replaced.",
+		textutil.Brokers(o.Blockers))
 	add(len(o.Holders) > 0, "Acknowledged records may exist only on %s.", textutil.Brokers(o.Holders))
 	add(len(o.WrittenOff) > 0, "Written off, but not replaced yet: %s.", textutil.Brokers(o.WrittenOff))
-	hasSaved, saving := len(o.Saved) > 0 && o.Diverged == 0, textutil.Brokers(o.SavingBrokers())
+	hasSaved, saving := len(o.Saved) > 0 && (o.Diverged == 0 || o.IsBlocked()), textutil.Brokers(o.SavingBrokers())
 	add(hasSaved && o.SavedUncommitted, "Saved files on %s have records that were never committed.", saving)
 	add(hasSaved && !o.SavedUncommitted, "Saved files on %s have records that may have been acknowledged.", saving)
 

@@ -124,6 +124,7 @@ func (state *State) renamed(rename func(topic string) string) State {
 	ofReplica := func(r *Replica) *string { return &r.Topic }
 	renameEach(&out.Copies.Done, rename, ofReplica)
 	renameEach(&out.Copies.Running, rename, ofReplica)
+	renameEach(&out.Copies.Incomplete, rename, ofReplica)
 	renameEach(&out.Transactions.Unmarked, rename, func(t *txn.Transaction) *string { return &t.Topic })
 	renameEach(&out.Transactions.InDoubt, rename, func(t *txn.Transaction) *string { return &t.Topic })
 	renameEach(&out.MinISR, rename, func(m *MinISR) *string { return &m.Topic })

@@ -66,15 +66,20 @@ func Diverged(s *kafka.Snapshot) (all []Unexported) {
 	return all
 }
 
-// Fingerprint identifies a set of losses in a few bytes, regardless of their order. It is empty for the empty set.
-func Fingerprint(losses []Unexported) string {
-	if len(losses) == 0 {
+// Fingerprint identifies a set of diverged replicas in a few bytes, regardless of their order. It changes if one of
+// them has further lost records, or saves its records after all, which allows a truncation. It is empty for none.
+func Fingerprint(s *kafka.Snapshot, diverged []Unexported) string {
+	if len(diverged) == 0 {
 		return ""
 	}
 
-	lines := lo.Map(losses, func(u Unexported, _ int) string {
-		return fmt.Sprintln(u.Topic, u.Partition, u.Broker, u.Epoch, u.From, u.Until)
-	})
+	var lines []string
+	for _, d := range diverged {
+		if p, exists := health.Find(s, d.PartitionID); exists {
+			stopped, _ := p.Stopped(d.Broker)
+			lines = append(lines, fmt.Sprintln(p.Topic.ID, d.PartitionID, d.Broker, d.Epoch, d.From, d.Until, stopped.Tail))
+		}
+	}
 	slices.Sort(lines)
 	sum := sha256.Sum256([]byte(strings.Join(lines, "")))
 	return base64.RawURLEncoding.EncodeToString(sum[:9])

@@ -97,7 +97,7 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		Phase:              state.Phase,
 		Stale:              slices.Sorted(slices.Values(stale)),
 		Stalled:            state.Stalled,
-		Incomplete:         len(incompleteReplicas(s)),
+		Incomplete:         len(state.IncompleteReplicas(s)),
 		Blockers:           state.blockers(s),
 		Began:              kafka.Known(state.Began),
 		Interrupted:        state.Running,
@@ -120,11 +120,15 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 	}
 }
 
-func incompleteReplicas(s *kafka.Snapshot) (replicas []Replica) {
+// IncompleteReplicas returns the followers that lack their leader's oldest records, according to the snapshot or to an
+// earlier salvage.
+func (state *State) IncompleteReplicas(s *kafka.Snapshot) (replicas []Replica) {
+	known := lo.Keyify(state.Copies.Incomplete)
 	for p := range health.Partitions(s) {
-		for _, log := range p.Logs {
-			if p.Replica(log.Broker).Cause == health.CauseIncomplete {
-				replicas = append(replicas, Replica{PartitionID: p.PartitionID(), Broker: log.Broker})
+		for _, broker := range p.Replicas {
+			r := Replica{PartitionID: p.PartitionID(), Broker: broker}
+			if p.Replica(broker).Cause == health.CauseIncomplete || lo.HasKey(known, r) && broker != p.Leader {
+				replicas = append(replicas, r)
 			}
 		}
 	}
@@ -134,17 +138,17 @@ func incompleteReplicas(s *kafka.Snapshot) (replicas []Replica) {
 // blockers computes [Outstanding.Blockers].
 func (state *State) blockers(s *kafka.Snapshot) (brokers []int32) {
 	diverged := Diverged(s)
-	if len(diverged) > 0 && Fingerprint(diverged) != state.Copies.Deferred {
+	if len(diverged) > 0 && Fingerprint(s, diverged) != state.Copies.Deferred {
 		return nil
 	}
 
-	replicas := slices.Concat(state.StaleReplicas(s), incompleteReplicas(s))
+	replicas := slices.Concat(state.StaleReplicas(s), state.IncompleteReplicas(s))
 	for _, d := range diverged {
 		replicas = append(replicas, Replica{PartitionID: d.PartitionID, Broker: d.Broker})
 	}
 	for _, r := range replicas {
 		p, _ := health.Find(s, r.PartitionID)
-		offline := p.OfflineBlockers()
+		offline := p.OfflineBlockers(r.Broker)
 		if len(offline) == 0 {
 			return nil
 		}

@@ -113,7 +113,7 @@ func (v *validator) exports(all Exports) {
 
 func (v *validator) positions(state *State) {
 	v.ids(slices.Concat(state.Brokers, state.WrittenOff, state.Stalled)...)
-	for _, r := range slices.Concat(state.Copies.Done, state.Copies.Running) {
+	for _, r := range slices.Concat(state.Copies.Done, state.Copies.Running, state.Copies.Incomplete) {
 		v.ids(r.Partition, r.Broker)
 	}
 	for _, t := range slices.Concat(state.Transactions.Unmarked, state.Transactions.InDoubt) {
