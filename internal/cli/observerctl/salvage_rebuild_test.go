@@ -50,15 +50,6 @@ func TestRebuildWithOfflineBroker(t *testing.T) {
 	})
 }
 
-// loseCompactedRecords leaves observer 4 with a replica that must be copied again, and stops broker 3.
-func (c *incident) loseCompactedRecords() {
-	c.write(5)
-	c.SetTopicConfig("orders", "cleanup.policy", "compact")
-	c.Compact("orders")
-	c.diverge()
-	c.Kill(3)
-}
-
 // The steps that status advises are independent. A salvage among them would be repeated for as long as the broker is
 // away, and would export the same records each time.
 func TestStatusAdvisesSalvageOnlyIfItCanProgress(t *testing.T) {
@@ -75,17 +66,6 @@ func TestStatusAdvisesSalvageOnlyIfItCanProgress(t *testing.T) {
 				c.Kill(1, 2)
 				c.LoseTail(5, 1, 2)
 				c.Start(1, 2)
-			},
-			want: true,
-		},
-		{
-			name: "a new topic of the same name loses the same offsets",
-			then: func(c *incident) {
-				c.Start(3)
-				c.DeleteTopic("orders")
-				c.CreateTopic("orders", 1, oneObserver)
-				c.write(5)
-				c.loseCompactedRecords()
 			},
 			want: true,
 		},
@@ -115,7 +95,11 @@ func TestStatusAdvisesSalvageOnlyIfItCanProgress(t *testing.T) {
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
 			withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
-				c.loseCompactedRecords()
+				c.write(5)
+				c.SetTopicConfig("orders", "cleanup.policy", "compact")
+				c.Compact("orders") // the observer's replica must therefore be copied again
+				c.diverge()
+				c.Kill(3)
 				require.True(c.t, c.isAdvised(advice.Salvage))
 				c.run(exit.Done, "salvage")
 
@@ -141,6 +125,22 @@ func TestReplicaThatSavesItsRecordsLateNeedsNoOtherBroker(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.True(c.t, c.isAdvised(advice.Salvage))
 		c.run(exit.Done, "salvage", "The recovery is finished")
+	})
+}
+
+func TestExportDoesNotCountForANewTopicOfTheSameName(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.divergeUnsaved()
+		c.Kill(3)
+		c.run(exit.Done, "salvage")
+
+		c.Start(3)
+		c.DeleteTopic("orders")
+		c.CreateTopic("orders", 1, oneObserver)
+		c.write(5)
+		c.diverge()
+		c.Kill(3)
+		require.True(c.t, c.isAdvised(advice.Salvage))
 	})
 }
 
