@@ -150,7 +150,7 @@ func TestUntestedReleaseIsReproducible(t *testing.T) {
 		stdout := clitest.MustRun(t, "verify", dir, "--data", data, "--with-patch", renamed)
 		assert.Contains(t, stdout, "every file is the same")
 		assert.Contains(t, stdout,
-			"this tool's patch (full profile) and the patch in "+renamed+", provided that the downloaded inputs are genuine")
+			"this tool's patch (minimal profile) and the patch in "+renamed+", provided that the downloaded inputs are genuine")
 	})
 	t.Run("the checksum alone detects a modified jar", func(t *testing.T) {
 		require.NoError(t, os.Truncate(filepath.Join(dir, "kafka_2.13-4.3.0.jar"), 1000))
@@ -196,8 +196,9 @@ func assertBundleFiles(t *testing.T, dir string) {
 		}
 	}
 	assert.Equal(t, []string{
-		"CHANGES.md", "LICENSE", "NOTICE", "PROOF.md", "SHA256SUMS", "kafka-metadata-4.3.0.jar", "kafka_2.13-4.3.0.jar",
-		"natives.json", "observer-patch.diff", "proof.json", "provenance.intoto.json", "sbom.cdx.json",
+		"CHANGES.md", "LICENSE", "NOTICE", "PROOF.md", "SHA256SUMS", "kafka-metadata-4.3.0.jar", "kafka-server-4.3.0.jar",
+		"kafka_2.13-4.3.0.jar", "natives.json", "observer-patch.diff", "proof.json", "provenance.intoto.json",
+		"sbom.cdx.json",
 	}, names)
 }
 
