@@ -138,7 +138,7 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 		return err
 	}
 
-	left := queue
+	left := slices.Clone(queue)
 	for len(queue) > 0 {
 		if err := s.refresh(ctx); err != nil {
 			return err
@@ -146,7 +146,8 @@ func (s *salvageRun) copyReplicas(ctx context.Context, exports *exportResult) er
 
 		var round []triage.DivergedReplica
 		round, queue = s.nextRound(queue)
-		left = lo.WithoutBy(left, replicaOf, replicasOf(round)...)
+		taken := replicasOf(round)
+		left = slices.DeleteFunc(left, func(d triage.DivergedReplica) bool { return slices.Contains(taken, replicaOf(d)) })
 		if err := s.throttle(ctx, round, s.options.CopyRate); err != nil {
 			return err
 		}
