@@ -1,6 +1,7 @@
 package observerctl_test
 
 import (
+	"fmt"
 	"os"
 	"slices"
 	"testing"
@@ -282,7 +283,7 @@ func TestIncompleteObserver(t *testing.T) {
 		c.run(exit.Done, "salvage --yes --empty-observers --export-dir "+t.TempDir(), "start or replace broker 3")
 		require.False(t, c.isAdvised(advice.Salvage))
 
-		// The recovery also stays open while the replica is offline or in the ISR, where its log is not compared.
+		// The recovery also stays open while the replica is offline or in the ISR.
 		c.Kill(4)
 		c.run(exit.Done, "salvage")
 		c.Start(4)
@@ -314,4 +315,30 @@ func TestObserverThatStartsLateIsRebuiltOnlyOnRequest(t *testing.T) {
 		c.run(exit.Done, "salvage --yes orders")
 		require.Len(c.t, c.Records("orders", 0, 4), 8)
 	})
+}
+
+// A failover promotes an incomplete observer like any other. It must not lead if another log is complete, because
+// followers discard the records below their leader's first offset.
+func TestIncompleteObserverIsRebuiltAfterFailover(t *testing.T) {
+	for incomplete, complete := range map[int32]int32{4: 5, 5: 4} {
+		t.Run(fmt.Sprint("broker ", incomplete), func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+				c.Expire("orders")
+				c.Kill(1, 2, 3, 4, 5)
+				c.ReplaceDisk(1, 2, 3, complete)
+				c.Start(1, 2, 3, complete)
+				c.Write("orders", 8)
+				c.Start(incomplete)
+				require.Len(c.t, c.Records("orders", 0, incomplete), 3)
+
+				c.Kill(1, 2, 3)
+				c.run(exit.Done, "failover --to d,e --fenced")
+				c.Start(1, 2, 3)
+				c.run(exit.Done, "salvage")
+				for _, broker := range twoObservers {
+					require.Len(c.t, c.Records("orders", 0, broker), 8, "broker %d", broker)
+				}
+			})
+		})
+	}
 }

@@ -458,9 +458,16 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 // had all expired then keeps its old end offset, and never fetches the new records below it. The logs look the same in
 // both cases, so Incomplete is set only if there is other evidence of a loss: a diverged replica or an open recovery.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
+	diverged := s.replicas(func(r replica) bool { return r.Diverged })
+	recordsWereLost := len(diverged) > 0 || len(s.Observers.NoteConfigs(RecoveryNote)) > 0
+	if recordsWereLost { // an incomplete observer may have been promoted since
+		withoutStart := s.replicas(func(r replica) bool { return r.comparable() && !r.Start.Known })
+		in.readOffsets(ctx, withoutStart, earliestOffset, setStart)
+	}
+
 	failovers := s.Observers.Failovers()
 	startsLater := s.replicas(func(r replica) bool {
-		if !r.comparable() || r.trusted || r.Start.Value <= r.leader().Start.Value {
+		if !r.comparable() || r.Start.Value <= r.leader().Start.Value {
 			return false
 		}
 
@@ -469,12 +476,6 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 		return r.topic.retentionBytes < 0 || skipsFailover
 	})
 
-	if len(startsLater) == 0 {
-		return
-	}
-
-	diverged := s.replicas(func(r replica) bool { return r.Diverged })
-	recordsWereLost := len(diverged) > 0 || len(s.Observers.NoteConfigs(RecoveryNote)) > 0
 	retainedSince := func(r replica) int64 {
 		if r.topic.retentionMs < 0 {
 			return 0

@@ -127,7 +127,7 @@ func (state *State) IncompleteReplicas(s *kafka.Snapshot) (replicas []Replica) {
 	for p := range health.Partitions(s) {
 		for _, broker := range p.Replicas {
 			r := Replica{PartitionID: p.PartitionID(), Broker: broker}
-			if p.Replica(broker).Cause == health.CauseIncomplete || lo.HasKey(known, r) && broker != p.Leader {
+			if p.Log(broker).Incomplete || lo.HasKey(known, r) && broker != p.Leader {
 				replicas = append(replicas, r)
 			}
 		}
