@@ -100,6 +100,12 @@ func (d *drill) checkFailure(s step, o outcome) error {
 
 // isObstructed reports whether a command depends on something that the drill has made unavailable.
 func (d *drill) isObstructed(s step, before clusterState) bool {
+	waitsForStuckReplica := func(p Partition) bool {
+		replicas := d.cluster.Partition(p.Topic, p.Index).Replicas
+		hasStuckReplica := slices.Contains(replicas, d.stall.broker) || len(before.diverged[p]) > 0
+		return hasStuckReplica && d.mayRejectWrites(p)
+	}
+
 	switch s.Kind {
 	case advice.Promote: // its forecast, which is checked separately, may cover only some partitions
 		return slices.Contains(s.Targets.Brokers, d.stall.broker) ||
@@ -108,14 +114,11 @@ func (d *drill) isObstructed(s step, before clusterState) bool {
 		return (d.startedBrokers || d.repeated) && slices.ContainsFunc(before.selected, d.hasSavedFile)
 	case advice.CopyBack: // the operator has left partitions out of the advised election
 		return d.narrowed && len(before.leaderless) > 0
-	case advice.Elect:
-		return slices.ContainsFunc(before.named, func(p Partition) bool { return d.isOnlyOn(p, d.unusable(before)) })
+	case advice.Elect: // it must write to the internal topics to rewind groups
+		return slices.ContainsFunc(before.named, func(p Partition) bool { return d.isOnlyOn(p, d.unusable(before)) }) ||
+			slices.ContainsFunc(d.internal, waitsForStuckReplica)
 	case advice.Failover:
-		return slices.ContainsFunc(before.selected, func(p Partition) bool {
-			replicas := d.cluster.Partition(p.Topic, p.Index).Replicas
-			hasStuckReplica := slices.Contains(replicas, d.stall.broker) || len(before.diverged[p]) > 0
-			return hasStuckReplica && d.mayRejectWrites(p)
-		})
+		return slices.ContainsFunc(before.selected, waitsForStuckReplica)
 	}
 	return false
 }
