@@ -196,6 +196,17 @@ func (c *Cluster) Expire(topic string) {
 	c.eachOnlineLog(topic, func(l *log) { l.advanceStart(l.highWatermark) })
 }
 
+// ExpireOn makes only the given brokers delete the records of a topic below an offset. Real brokers apply retention
+// independently of each other.
+func (c *Cluster) ExpireOn(topic string, offset int64, brokers ...int32) {
+	defer c.lock()()
+	for _, p := range c.topic(topic).partitions {
+		for _, id := range brokers {
+			p.logs[id].advanceStart(min(offset, p.logs[id].highWatermark))
+		}
+	}
+}
+
 // DeleteRecords deletes the committed records of a topic below an offset, on its online replicas.
 func (c *Cluster) DeleteRecords(topic string, offset int64) {
 	c.eachOnlineLog(topic, func(l *log) { l.advanceStart(min(offset, l.highWatermark)) })

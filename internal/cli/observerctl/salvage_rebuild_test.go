@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -283,7 +284,7 @@ func TestIncompleteObserver(t *testing.T) {
 		c.run(exit.Done, "salvage --yes --empty-observers --export-dir "+t.TempDir(), "start or replace broker 3")
 		require.False(t, c.isAdvised(advice.Salvage))
 
-		// The recovery also stays open while the replica is offline or in the ISR.
+		// The recovery also stays open while the replica is offline or in the ISR, where its log is not compared.
 		c.Kill(4)
 		c.run(exit.Done, "salvage")
 		c.Start(4)
@@ -317,28 +318,80 @@ func TestObserverThatStartsLateIsRebuiltOnlyOnRequest(t *testing.T) {
 	})
 }
 
-// A failover promotes an incomplete observer like any other. It must not lead if another log is complete, because
-// followers discard the records below their leader's first offset.
-func TestIncompleteObserverIsRebuiltAfterFailover(t *testing.T) {
-	for incomplete, complete := range map[int32]int32{4: 5, 5: 4} {
-		t.Run(fmt.Sprint("broker ", incomplete), func(t *testing.T) {
-			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
-				c.Expire("orders")
-				c.Kill(1, 2, 3, 4, 5)
-				c.ReplaceDisk(1, 2, 3, complete)
-				c.Start(1, 2, 3, complete)
-				c.Write("orders", 8)
-				c.Start(incomplete)
-				require.Len(c.t, c.Records("orders", 0, incomplete), 3)
+// startLate leaves one of the two observers with only the last 3 of the 8 records of orders.
+func (c *incident) startLate(late int32) {
+	c.Expire("orders")
+	c.Kill(1, 2, 3, 4, 5)
+	others := lo.Without(twoObservers, late)
+	c.ReplaceDisk(others...)
+	c.Start(others...)
+	c.Write("orders", 8)
+	c.Start(late)
+	require.Len(c.t, c.Records("orders", 0, late), 3)
+}
 
+func (c *incident) requireCompleteLogs() {
+	for _, broker := range twoObservers {
+		require.Len(c.t, c.Records("orders", 0, broker), 8, "broker %d", broker)
+	}
+}
+
+// Followers discard the records below their leader's first offset, so an observer that starts late must not lead.
+func TestObserverThatStartsLateIsRebuiltAfterFailover(t *testing.T) {
+	for _, late := range []int32{4, 5} {
+		t.Run(fmt.Sprint("broker ", late), func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+				c.startLate(late)
 				c.Kill(1, 2, 3)
-				c.run(exit.Done, "failover --to d,e --fenced")
+				c.run(exit.Done, "failover --to d,e --fenced", "The oldest records of orders-0 are missing")
+
+				// Writes need the incomplete replica until the lost site is back.
+				c.run(exit.Done, "salvage")
+				require.Contains(c.t, c.Partition("orders", 0).ISR, late)
+
 				c.Start(1, 2, 3)
 				c.run(exit.Done, "salvage")
-				for _, broker := range twoObservers {
-					require.Len(c.t, c.Records("orders", 0, broker), 8, "broker %d", broker)
-				}
+				c.requireCompleteLogs()
 			})
 		})
 	}
+}
+
+func TestSwitchoverRefusesAnObserverThatStartsLate(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.startLate(4)
+		c.runReadOnly(exit.Refused, "switchover --to d,e --all", "observerctl salvage orders")
+		c.run(exit.Done, "salvage orders")
+		c.run(exit.Done, "switchover --to d,e --all")
+		c.requireCompleteLogs()
+	})
+}
+
+func TestRetentionDoesNotUnbalanceAFailover(t *testing.T) {
+	for _, expired := range [][]int32{{3, 4}, {4, 5}} {
+		withTwoSites(t, []int{12}, func(c twoSites) {
+			c.SetTopicConfig("0", "retention.ms", "600000")
+			time.Sleep(20 * time.Minute)
+			c.Write("0", 3)
+			c.ExpireOn("0", 3, expired...)
+			c.Kill(eastBrokers...)
+			c.run(exit.Done, "failover --to west --fenced")
+			c.requireBalanced(westBrokers)
+		})
+	}
+}
+
+func TestReplicaIsCompleteOnceItsLeaderHasDeletedTheSameRecords(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
+		c.diverge()
+		c.CreateTopic("logs", 1, []int32{1, 2, 3, 5})
+		c.Write("logs", 8)
+		c.ExpireOn("logs", 5, 5)
+		c.Kill(3)
+		c.run(exit.Done, "salvage")
+		require.Equal(c.t, 1, c.status(exit.Failed).Recovery.Incomplete)
+
+		c.DeleteRecords("logs", 5)
+		require.Zero(c.t, c.status(exit.Failed).Recovery.Incomplete)
+	})
 }

@@ -207,10 +207,11 @@ func (p Partition) BlocksRemoval(broker int32) bool {
 }
 
 // OfflineBlockers returns the offline replicas that keep the given one from being deleted and copied again. That can be
-// the replica itself.
+// the replica itself. An in-sync replica waits for all others if writes need it, or if it is the leader's only backup.
 func (p Partition) OfflineBlockers(replica int32) []int32 {
+	isNeeded := p.InISR(replica) && len(p.ISR) <= max(2, p.MinISR())
 	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
-		return p.IsOffline(broker) && (broker == replica || p.BlocksRemoval(broker))
+		return p.IsOffline(broker) && (broker == replica || isNeeded || p.BlocksRemoval(broker))
 	})
 }
 

@@ -458,24 +458,24 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 // had all expired then keeps its old end offset, and never fetches the new records below it. The logs look the same in
 // both cases, so Incomplete is set only if there is other evidence of a loss: a diverged replica or an open recovery.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
-	diverged := s.replicas(func(r replica) bool { return r.Diverged })
-	recordsWereLost := len(diverged) > 0 || len(s.Observers.NoteConfigs(RecoveryNote)) > 0
-	if recordsWereLost { // an incomplete observer may have been promoted since
-		withoutStart := s.replicas(func(r replica) bool { return r.comparable() && !r.Start.Known })
-		in.readOffsets(ctx, withoutStart, earliestOffset, setStart)
-	}
-
 	failovers := s.Observers.Failovers()
 	startsLater := s.replicas(func(r replica) bool {
-		if !r.comparable() || r.Start.Value <= r.leader().Start.Value {
+		reference := r.reference()
+		if reference == nil || r.trusted || r.Start.Value <= reference.Start.Value {
 			return false
 		}
 
 		truncatedAt := failovers.LostFrom(r.topic, r.partition.ID, NoEpoch)
-		skipsFailover := r.leader().Start.Value <= truncatedAt && truncatedAt <= r.Start.Value
+		skipsFailover := reference.Start.Value <= truncatedAt && truncatedAt <= r.Start.Value
 		return r.topic.retentionBytes < 0 || skipsFailover
 	})
 
+	if len(startsLater) == 0 {
+		return
+	}
+
+	diverged := s.replicas(func(r replica) bool { return r.Diverged })
+	recordsWereLost := len(diverged) > 0 || len(s.Observers.NoteConfigs(RecoveryNote)) > 0
 	retainedSince := func(r replica) int64 {
 		if r.topic.retentionMs < 0 {
 			return 0
@@ -483,13 +483,33 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 		return max(0, time.Now().Add(ClockSkew).UnixMilli()-r.topic.retentionMs)
 	}
 
-	in.listOffsets(ctx, startsLater, itsLeader, retainedSince, func(r replica, offset, _ int64, err error) {
+	itsReference := func(r replica) int32 { return r.reference().Broker }
+	in.listOffsets(ctx, startsLater, itsReference, retainedSince, func(r replica, offset, _ int64, err error) {
 		r.StartsLate = err == nil && offset >= 0 && offset < r.Start.Value
 		r.Incomplete = r.StartsLate && recordsWereLost
-		if err != nil {
+		if err != nil && r.partition.Leader != None { // an election must not depend on this
 			in.fail(r, err, describeTopics)
 		}
 	})
+}
+
+// reference returns the log whose first records r should have, or nil if it cannot be read. That is the leader's log.
+// Without a leader, it is the log that starts first among those that end in the same epoch as r.
+func (r replica) reference() *Log {
+	if r.comparable() {
+		return r.leader().Log
+	}
+	if r.partition.Leader != None || !r.LastEpoch.Known {
+		return nil
+	}
+
+	first := r.Log
+	for i := range r.partition.Logs {
+		if l := &r.partition.Logs[i]; l.LastEpoch == r.LastEpoch && l.Start.Value < first.Start.Value {
+			first = l
+		}
+	}
+	return first
 }
 
 // readTimestamps sets LastTime, and estimates the Delay of the followers that did not catch up. A follower's oldest

@@ -23,7 +23,7 @@ type Log struct {
 	// either stopped, or received no response for replica.lag.time.max.ms.
 	Detached bool
 	// StartsLate reports that the log lacks some of the leader's first records, although the current retention settings
-	// would keep them. Fetching never restores these records.
+	// would keep them. Fetching never restores these records. Without a leader, the log is compared with the other logs.
 	StartsLate bool
 	// Incomplete reports that the log starts late, and that a loss of records is the likely cause.
 	Incomplete bool
@@ -32,7 +32,7 @@ type Log struct {
 	// watermark is the last sample of the replica's high watermark.
 	watermark int64
 	// Start is the log start offset, including records in tiered storage. For an in-sync full replica that does not lead,
-	// it is read only when Epochs is read, or after a loss of records.
+	// it is read only when Epochs is read.
 	Start Value[int64]
 	// LocalStart is the offset below which a diverged replica of a tiered topic has its records only in remote storage.
 	// It is zero for all other logs.

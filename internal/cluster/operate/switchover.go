@@ -240,6 +240,11 @@ func (sw *Switchover) blocker(p health.Partition) error {
 			return advice.Errorf("its replica on broker %d is %s; %s shows the details",
 				broker, condition, advice.Step{Kind: advice.Lag})
 		}
+		if p.Log(broker).StartsLate { // once it leads, the other replicas would discard these records too
+			rebuild := advice.Step{Kind: advice.Salvage, Targets: advice.Targets{Partitions: []string{p.Topic.Name}}}
+			return advice.Errorf("its replica on broker %d lacks the leader's oldest records; %s copies it again",
+				broker, rebuild)
+		}
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ func (plan *plan) leaderCandidates(
 	return lo.Filter(p.Replicas, func(broker int32, _ int) bool {
 		// Exclude replicas that lack the leader's oldest records or are stale. A follower fetches only new records, so
 		// catching up would not make such a replica complete.
-		isComplete := before.Log(broker).Start.Value <= before.Log(leader).Start.Value &&
+		isComplete := !before.Log(broker).StartsLate &&
 			!lo.HasKey(stale, state.Replica{PartitionID: p.PartitionID(), Broker: broker})
 		isInSite := slices.Contains(plan.site.brokers, broker)
 		return broker == leader || isInSite && recovery.Follows(plan.before, p, broker) && isComplete

@@ -260,6 +260,14 @@ func (pl *planner) chooseWarnings() {
 	pl.warnings.Newest, pl.warnings.Oldest = pl.staleness.Newest, pl.staleness.Oldest
 	pl.warnings.Risks = lo.Union(pl.warnings.Risks, pl.staleness.Risks())
 
+	if late := pl.lateReplicas(); len(late) > 0 {
+		names := lo.Uniq(lo.Map(late, func(r state.Replica, _ int) string { return r.PartitionID.String() }))
+		brokers := sortedSet(lo.Map(late, func(r state.Replica, _ int) int32 { return r.Broker }))
+		pl.warnings.Risks = lo.Union(pl.warnings.Risks, []string{fmt.Sprintf(
+			"The oldest records of %s are missing on %s. All replicas discard them if such a broker leads the partition.",
+			textutil.JoinFirst(names), textutil.Brokers(brokers))})
+	}
+
 	lowered := lo.KeyBy(pl.site.MinISR, func(m state.MinISR) string { return m.Topic })
 	forgotten := lo.FilterMap(pl.blocked, func(e triage.Election, _ int) (string, bool) {
 		return e.String(), lo.HasKey(lowered, e.Topic) && len(pl.before.Partition(e.Topic, e.Partition).ISR) == 0
@@ -269,6 +277,18 @@ func (pl *planner) chooseWarnings() {
 			"Lowering min.insync.replicas makes Kafka forget who may lead %s. When the offline brokers return, run %s.",
 			textutil.JoinFirst(forgotten), advice.Step{Kind: advice.Elect})})
 	}
+}
+
+// lateReplicas returns the replicas of the elected partitions that lack old records which another replica has.
+func (plan *plan) lateReplicas() (late []state.Replica) {
+	for _, planned := range plan.possible {
+		for _, l := range planned.Logs {
+			if l.StartsLate {
+				late = append(late, state.Replica{PartitionID: planned.PartitionID, Broker: l.Broker})
+			}
+		}
+	}
+	return late
 }
 
 // previewTimeout is how long the preview of the groups may delay a failover.
@@ -361,6 +381,12 @@ func (plan *plan) record(stored *state.State, s *kafka.Snapshot) {
 	stored.Copies.Done = lo.Reject(stored.Copies.Done, func(r state.Replica, _ int) bool {
 		return slices.Contains(offline, r.Broker)
 	})
+
+	// These replicas can be copied again only if they follow a complete log.
+	followers := lo.Reject(plan.lateReplicas(), func(r state.Replica, _ int) bool {
+		return plan.before.Partition(r.Topic, r.Partition).Log(plan.winners[r.PartitionID]).StartsLate
+	})
+	stored.Copies.Incomplete = lo.Union(stored.Copies.Incomplete, followers)
 
 	stored.TemporaryOverrides = plan.overrides
 	stored.TemporaryOverrides.Guards = plan.guardOthers(stored.Failovers, s)

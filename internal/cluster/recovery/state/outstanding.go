@@ -121,18 +121,24 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 }
 
 // IncompleteReplicas returns the followers that lack their leader's oldest records, according to the snapshot or to an
-// earlier salvage.
+// earlier command.
 func (state *State) IncompleteReplicas(s *kafka.Snapshot) (replicas []Replica) {
 	known := lo.Keyify(state.Copies.Incomplete)
 	for p := range health.Partitions(s) {
 		for _, broker := range p.Replicas {
 			r := Replica{PartitionID: p.PartitionID(), Broker: broker}
-			if p.Log(broker).Incomplete || lo.HasKey(known, r) && broker != p.Leader {
+			if p.Replica(broker).Cause == health.CauseIncomplete || lo.HasKey(known, r) && !startsWithLeader(p, broker) {
 				replicas = append(replicas, r)
 			}
 		}
 	}
 	return replicas
+}
+
+// startsWithLeader reports whether the replica is known to have its leader's oldest records, or is the leader.
+func startsWithLeader(p health.Partition, broker int32) bool {
+	start := p.Log(broker).Start
+	return broker == p.Leader || start.Known && start.Value <= p.Log(p.Leader).Start.Value
 }
 
 // blockers computes [Outstanding.Blockers].

@@ -134,7 +134,7 @@ type Copies struct {
 	// Done lists the replicas that were copied since their broker returned; see [State.StaleReplicas].
 	Done []Replica `json:"done,omitempty"`
 	// Incomplete lists the replicas that were found to lack their leader's oldest records, until they are deleted. A
-	// snapshot does not show that for a replica that is offline.
+	// snapshot does not show that for a replica that is offline or in the ISR.
 	Incomplete []Replica `json:"incomplete,omitempty"`
 	// Deferred is the [Fingerprint] of the diverged replicas that the last salvage has exported, but could not delete.
 	Deferred string `json:"deferred,omitempty"`

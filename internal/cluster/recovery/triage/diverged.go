@@ -133,7 +133,12 @@ func CompetingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
 
 // BlockingBrokers returns the brokers that must join the ISRs before Kafka completes the removal of diverged replicas.
 func BlockingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
-	return remainingWhere(s, diverged, health.Partition.BlocksRemoval)
+	brokers := remainingWhere(s, diverged, health.Partition.BlocksRemoval)
+	for _, d := range diverged {
+		p, _ := health.Find(s, d.PartitionID)
+		brokers = lo.Union(brokers, p.OfflineBlockers(d.Observer.Broker))
+	}
+	return brokers
 }
 
 // PlanDiscard plans to delete diverged replicas by removing them from the assignments. The caller adds them again.

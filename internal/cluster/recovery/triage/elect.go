@@ -99,8 +99,8 @@ func planElection(p health.Partition) Election {
 }
 
 // CompareLogs sorts the better candidate for an election first: by last leader epoch, and then by log end offset. Among
-// equal logs, the replicas in [health.Partition.Favored] come first, and observers come last. The log that starts
-// earlier wins a remaining tie, because followers discard the records below their leader's first offset.
+// equal logs, the replicas in [health.Partition.Favored] come first, and observers come last. A log that starts late
+// comes after its peers, because followers discard the records below their leader's first offset.
 func CompareLogs(p health.Partition, a, b kafka.Log) int {
 	rank := func(l kafka.Log) int {
 		switch {
@@ -111,11 +111,12 @@ func CompareLogs(p health.Partition, a, b kafka.Log) int {
 		}
 		return 1
 	}
+	lateness := func(l kafka.Log) int { return lo.Ternary(l.StartsLate, 1, 0) }
 	return cmp.Or(
 		cmp.Compare(b.LastEpoch.Value, a.LastEpoch.Value),
 		cmp.Compare(b.End.Value, a.End.Value),
 		cmp.Compare(rank(a), rank(b)),
-		cmp.Compare(a.Start.Value, b.Start.Value),
+		cmp.Compare(lateness(a), lateness(b)),
 	)
 }
 
