@@ -111,7 +111,12 @@ func CompareLogs(p health.Partition, a, b kafka.Log) int {
 		}
 		return 1
 	}
-	lateness := func(l kafka.Log) int { return lo.Ternary(l.StartsLate, 1, 0) }
+	lateness := func(l kafka.Log) int {
+		if l.StartsLate {
+			return 1
+		}
+		return 0
+	}
 	return cmp.Or(
 		cmp.Compare(b.LastEpoch.Value, a.LastEpoch.Value),
 		cmp.Compare(b.End.Value, a.End.Value),
