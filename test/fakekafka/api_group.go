@@ -1,6 +1,7 @@
 package fakekafka
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -190,14 +191,38 @@ func (c *Cluster) offsetFetch(to route, req *kmsg.OffsetFetchRequest) kmsg.Respo
 	resp := kmsg.NewPtrOffsetFetchResponse()
 	for _, q := range req.Groups {
 		l, err := c.groupCoordinator(to, q.Group)
+		var g *group
+		if err == nil {
+			g, err = l.visibleGroup(q.Group, req.RequireStable)
+		}
 		out := kmsg.OffsetFetchResponseGroup{Group: q.Group, ErrorCode: code(err)}
 		if err == nil {
-			g, _ := l.group(q.Group)
 			out.Topics = c.describeOffsets(g, q.Topics, req.RequireStable)
 		}
 		resp.Groups = append(resp.Groups, out)
 	}
 	return resp
+}
+
+// visibleGroup returns a group as OffsetFetch sees it. A request for stable offsets waits for a hidden batch in vain.
+func (l leader) visibleGroup(name string, requireStable bool) (*group, *kerr.Error) {
+	batches := l.log().batches
+	if last, found := lo.Last(batches); found && last.hidden {
+		if requireStable {
+			return nil, kerr.NotCoordinator
+		}
+		batches = batches[:len(batches)-1]
+	}
+	return cmp.Or(l.replay(batches)[name], &group{name: name}), nil
+}
+
+// joinGroup handles only a JoinGroup request without protocols, which creates the group and is then rejected.
+func (c *Cluster) joinGroup(to route, req *kmsg.JoinGroupRequest) kmsg.Response {
+	l, err := c.groupCoordinator(to, req.Group)
+	if err == nil {
+		err = l.store(encodeRecord(&kmsg.GroupMetadataKey{Version: groupKey, Group: req.Group}, &kmsg.GroupMetadataValue{}))
+	}
+	return &kmsg.JoinGroupResponse{ErrorCode: cmp.Or(err, kerr.InconsistentGroupProtocol).Code}
 }
 
 func (c *Cluster) describeOffsets(

@@ -81,7 +81,9 @@ func (b *batch) groupRecords() []groupRecord {
 }
 
 // groups replays the coordinator's log, and returns the groups by name.
-func (l leader) groups() map[string]*group {
+func (l leader) groups() map[string]*group { return l.replay(l.log().batches) }
+
+func (l leader) replay(batches []*batch) map[string]*group {
 	loaded := map[string]*group{}
 	named := func(name string) *group {
 		if loaded[name] == nil {
@@ -89,7 +91,7 @@ func (l leader) groups() map[string]*group {
 		}
 		return loaded[name]
 	}
-	for _, b := range l.log().batches {
+	for _, b := range batches {
 		for _, r := range b.groupRecords() {
 			g := named(r.group)
 			switch {
@@ -191,6 +193,14 @@ func (c *Cluster) CommitOffset(group, topic string, partition int32, offset int6
 	}
 	name := TopicPartition{Topic: topic, Partition: partition}
 	return asError(l.store(offsetRecord(group, name, position{offset: offset, epoch: epoch}, c.now())))
+}
+
+// HideLastCommit makes OffsetFetch omit the last batch of a group's coordinator, until another one is written. The
+// coordinator of Kafka 4.0 and later does that if the high watermark advances just as it has finished loading.
+func (c *Cluster) HideLastCommit(group string) {
+	defer c.lock()()
+	l, _ := c.coordinatorNear(Anywhere, OffsetsTopic, group)
+	lo.LastOrEmpty(l.log().batches).hidden = true
 }
 
 // CommittedOffset returns a group's committed offset, or -1 if there is none or the coordinator is unavailable.

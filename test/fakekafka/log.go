@@ -21,6 +21,8 @@ type batch struct {
 	marker        *marker
 	records       []segment.Record
 	raw           []byte
+	// hidden is set by [Cluster.HideLastCommit].
+	hidden bool
 	// decoded caches [batch.groupRecords].
 	decoded []groupRecord
 }

@@ -44,7 +44,7 @@ func Mutates(req kmsg.Request) bool {
 	}
 	return slices.Contains([]kmsg.Key{
 		kmsg.AlterPartitionAssignments, kmsg.ElectLeaders, kmsg.Produce,
-		kmsg.LeaveGroup, kmsg.OffsetCommit, kmsg.WriteTxnMarkers,
+		kmsg.JoinGroup, kmsg.LeaveGroup, kmsg.OffsetCommit, kmsg.WriteTxnMarkers,
 	}, kmsg.Key(req.Key()))
 }
 
@@ -222,6 +222,8 @@ func (c *Cluster) serveGroups(to route, req kmsg.Request) kmsg.Response {
 		return c.describeGroups(to, req)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		return c.consumerGroupDescribe(to, req)
+	case *kmsg.JoinGroupRequest:
+		return c.joinGroup(to, req)
 	case *kmsg.LeaveGroupRequest:
 		return c.leaveGroup(to, req)
 	case *kmsg.OffsetFetchRequest:

@@ -403,3 +403,16 @@ func TestDetourGroupGoesBackToWhereTheWinnerHadDiverged(t *testing.T) {
 		require.EqualValues(c.t, 8, c.CommittedOffset("billing", "orders", 0))
 	})
 }
+
+func TestFailoverRewindsACommitThatTheNewCoordinatorHides(t *testing.T) {
+	withStandby(t, func(c console) {
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 3, -1))
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 99, -1))
+		c.HideLastCommit("billing")
+		end := len(c.Records("orders", 0, 3))
+
+		c.Kill(1, 2)
+		c.run(exit.Done, "failover --to west --fenced")
+		require.EqualValues(c.t, end, c.CommittedOffset("billing", "orders", 0))
+	})
+}

@@ -78,9 +78,14 @@ type blockingRequest struct{ kmsg.Request }
 
 func (blockingRequest) Timeout() int32 { return 0 }
 
+// mayBlock reports whether a broker can hold the request, because it waits for a silent controller or for a commit.
+func mayBlock(req kmsg.Request) bool {
+	fetch, isFetch := req.(*kmsg.OffsetFetchRequest)
+	return req.Key() == kmsg.DescribeQuorum.Int16() || isFetch && fetch.RequireStable
+}
+
 func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	// A broker serves the requests of a connection in order, and holds this one while its controller is silent.
-	if req.Key() == kmsg.DescribeQuorum.Int16() {
+	if mayBlock(req) { // a broker serves the requests of a connection in order
 		req = blockingRequest{req}
 	}
 	if !slices.Contains(reads, kmsg.Key(req.Key())) {

@@ -239,6 +239,9 @@ func (e *executor) rewind(ctx context.Context, repair group.Repair) (groups []gr
 	coordinators := group.NewCoordinators(e.Client, e.Snapshot).Partitions()
 	err := e.whileWritable(ctx, coordinators, func() (err error) {
 		repair.Coordinators, repair.To, repair.Start = group.NewCoordinators(e.Client, e.Snapshot), to.Get, e.plan.logStart
+		if err := repair.Refresh(ctx); err != nil {
+			return err
+		}
 		if groups, err = repair.Plan(ctx, e.SkipGroups); err != nil {
 			return err
 		}

@@ -5,14 +5,26 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
+)
+
+const (
+	// staleAfter is how long a coordinator may take to commit its writes before [Coordinators.Refresh] suspects it.
+	staleAfter = time.Second
+	// commitTimeout is the default of offsets.commit.timeout.ms.
+	commitTimeout = 5 * time.Second
+	// defaultSessionTimeoutMillis is the default of a consumer's session.timeout.ms.
+	defaultSessionTimeoutMillis = 45_000
 )
 
 // Coordinators sends requests to the group coordinators, which are the leaders of [OffsetsTopic] in a snapshot.
@@ -51,14 +63,9 @@ func (c Coordinators) of(group string) int32 {
 // silently omits the groups of a partition that has not begun to load. Instead, awaitLoaded fetches the offsets of one
 // made-up group per partition, which fails until the partition is loaded.
 func (c Coordinators) awaitLoaded(ctx context.Context) error {
-	probes := map[int32]string{}
-	for n := 0; len(probes) < len(c.partitions); n++ {
-		name := fmt.Sprintf("observer-patch-probe-%d", n)
-		probes[c.PartitionOf(name).Partition] = name
-	}
-
+	probes := c.probes()
 	return safety.Await(ctx, func() (string, error) {
-		for broker, groups := range lo.GroupBy(lo.Values(probes), c.of) {
+		for broker, groups := range lo.GroupBy(probes, c.of) {
 			if broker == kafka.None {
 				continue
 			}
@@ -76,6 +83,76 @@ func (c Coordinators) awaitLoaded(ctx context.Context) error {
 		}
 		return "", nil
 	})
+}
+
+// probes returns the name of one group per partition. None of these groups exists.
+func (c Coordinators) probes() []string {
+	names := map[int32]string{}
+	for n := time.Now().UnixMicro(); len(names) < len(c.partitions); n++ {
+		name := fmt.Sprint("observer-patch-probe-", n)
+		names[c.PartitionOf(name).Partition] = name
+	}
+	return lo.Values(names)
+}
+
+// Refresh makes newly elected coordinators answer with all the commits in their logs. From Kafka 4.0 on, that takes
+// more than loading the log:
+//
+//  1. A follower is elected. Its high watermark is below its last commits, as usual.
+//  2. The coordinator loads the log, and notes that watermark. It answers reads as of that offset.
+//  3. The ISR grows, and the watermark advances before the coordinator has begun to watch it.
+//  4. The coordinator hides the last commits until it writes again. A repair would overlook them.
+//
+// Refresh makes such a coordinator write the record of an empty group, which Kafka soon deletes. It skips the
+// partitions that reject writes, and needs READ on all groups.
+func (c Coordinators) Refresh(ctx context.Context) error {
+	if err := c.awaitLoaded(ctx); err != nil {
+		return err
+	}
+
+	probes := lo.Filter(c.probes(), func(name string, _ int) bool { return health.IsWritable(c.s, c.PartitionOf(name)) })
+	var all errgroup.Group
+	for broker, groups := range lo.GroupBy(probes, c.of) {
+		all.Go(func() error {
+			if c.isCurrent(ctx, broker, groups, staleAfter) {
+				return nil
+			}
+			for _, name := range groups {
+				if err := c.create(ctx, name); err != nil {
+					return err
+				}
+			}
+			c.isCurrent(ctx, broker, groups, commitTimeout) // a partition that cannot commit must not stop the others
+			return ctx.Err()
+		})
+	}
+	return all.Wait()
+}
+
+// isCurrent reports whether the coordinators of the groups have committed all that they have written, within the given
+// time. A request for stable offsets waits for that.
+func (c Coordinators) isCurrent(ctx context.Context, broker int32, groups []string, limit time.Duration) bool {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	req := offsetFetch(groups)
+	req.RequireStable = true
+	resp, err := c.client.Ask(ctx, broker, req)
+	hasFailed := func(g kmsg.OffsetFetchResponseGroup) bool { return kerr.IsRetriable(kerr.ErrorForCode(g.ErrorCode)) }
+	return err == nil && !slices.ContainsFunc(resp.(*kmsg.OffsetFetchResponse).Groups, hasFailed)
+}
+
+// create creates an empty group. Kafka does that before it rejects a member that supports no protocol.
+func (c Coordinators) create(ctx context.Context, name string) error {
+	req := kmsg.NewPtrJoinGroupRequest()
+	req.Group, req.SessionTimeoutMillis = name, defaultSessionTimeoutMillis
+	resp, err := c.client.Ask(ctx, c.of(name), req)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.(*kmsg.JoinGroupResponse).ErrorCode)
+	}
+	if errors.Is(err, kerr.InconsistentGroupProtocol) {
+		return nil
+	}
+	return fmt.Errorf("make the coordinator of %s show its last commits: %w", c.PartitionOf(name), err)
 }
 
 // list returns the groups that the coordinators know, by name.
@@ -105,16 +182,19 @@ func (c Coordinators) list(ctx context.Context) (map[string]Group, error) {
 	return groups, nil
 }
 
-// offsets returns the committed offsets of groups that share a coordinator. It omits commits in open transactions.
-func (c Coordinators) offsets(ctx context.Context, broker int32, groups ...string) (map[Key]Commit, error) {
+func offsetFetch(groups []string) *kmsg.OffsetFetchRequest {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	for _, name := range groups {
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group = name
 		req.Groups = append(req.Groups, g)
 	}
+	return req
+}
 
-	resp, err := c.client.Ask(ctx, broker, req)
+// offsets returns the committed offsets of groups that share a coordinator. It omits commits in open transactions.
+func (c Coordinators) offsets(ctx context.Context, broker int32, groups ...string) (map[Key]Commit, error) {
+	resp, err := c.client.Ask(ctx, broker, offsetFetch(groups))
 	if err != nil {
 		return nil, err
 	}
