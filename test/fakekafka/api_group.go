@@ -207,7 +207,7 @@ func (c *Cluster) offsetFetch(to route, req *kmsg.OffsetFetchRequest) kmsg.Respo
 // visibleGroup returns a group as OffsetFetch sees it. A request for stable offsets waits for a hidden batch in vain.
 func (l leader) visibleGroup(name string, requireStable bool) (*group, *kerr.Error) {
 	batches := l.log().batches
-	if last, found := lo.Last(batches); found && last.hidden {
+	if len(batches) > 0 && batches[len(batches)-1].hidden {
 		if requireStable {
 			return nil, kerr.NotCoordinator
 		}

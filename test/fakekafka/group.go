@@ -200,7 +200,8 @@ func (c *Cluster) CommitOffset(group, topic string, partition int32, offset int6
 func (c *Cluster) HideLastCommit(group string) {
 	defer c.lock()()
 	l, _ := c.coordinatorNear(Anywhere, OffsetsTopic, group)
-	lo.LastOrEmpty(l.log().batches).hidden = true
+	batches := l.log().batches
+	batches[len(batches)-1].hidden = true
 }
 
 // CommittedOffset returns a group's committed offset, or -1 if there is none or the coordinator is unavailable.
