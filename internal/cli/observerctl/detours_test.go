@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
@@ -413,6 +415,30 @@ func TestFailoverRewindsACommitThatTheNewCoordinatorHides(t *testing.T) {
 
 		c.Kill(1, 2)
 		c.run(exit.Done, "failover --to west --fenced")
+		require.EqualValues(c.t, end, c.CommittedOffset("billing", "orders", 0))
+	})
+}
+
+func TestCoordinatorThatStillHidesACommitDoesNotStopOtherRewinds(t *testing.T) {
+	withStandby(t, func(c console) {
+		require.NoError(c.t, c.CommitOffset("audit", "orders", 0, 99, -1))
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 3, -1))
+		require.NoError(c.t, c.CommitOffset("billing", "orders", 0, 99, -1))
+		c.HideLastCommit("billing")
+		end := len(c.Records("orders", 0, 3))
+		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+			if req.Key() == kmsg.JoinGroup.Int16() {
+				return kerr.InvalidSessionTimeout
+			}
+			return nil
+		})
+
+		c.Kill(1, 2)
+		c.run(exit.Failed, "failover --to west --fenced")
+		require.EqualValues(c.t, end, c.CommittedOffset("audit", "orders", 0))
+
+		require.NoError(c.t, c.CommitOffset("audit", "orders", 0, int64(end), -1)) // any write ends the hiding
+		c.run(exit.Done, "salvage")
 		require.EqualValues(c.t, end, c.CommittedOffset("billing", "orders", 0))
 	})
 }

@@ -239,7 +239,8 @@ func (e *executor) rewind(ctx context.Context, repair group.Repair) (groups []gr
 	coordinators := group.NewCoordinators(e.Client, e.Snapshot).Partitions()
 	err := e.whileWritable(ctx, coordinators, func() (err error) {
 		repair.Coordinators, repair.To, repair.Start = group.NewCoordinators(e.Client, e.Snapshot), to.Get, e.plan.logStart
-		if err := repair.Refresh(ctx); err != nil {
+		stale, err := repair.Refresh(ctx)
+		if err != nil {
 			return err
 		}
 		if groups, err = repair.Plan(ctx, e.SkipGroups); err != nil {
@@ -252,7 +253,8 @@ func (e *executor) rewind(ctx context.Context, repair group.Repair) (groups []gr
 			outcome.Groups = append(outcome.Groups, group.Group{Name: g.Name, MaySkip: g.MaySkip}) // former members are unknown
 		}
 		groups = outcome.Groups
-		return err
+		outcome.Done = lo.Reject(outcome.Done, func(name string, _ int) bool { return lo.HasKey(stale, repair.Of(name)) })
+		return cmp.Or(err, errors.Join(lo.Values(stale)...))
 	})
 	if ctx.Err() != nil {
 		return nil

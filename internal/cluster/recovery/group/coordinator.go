@@ -11,7 +11,6 @@ import (
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
@@ -54,8 +53,8 @@ func (c Coordinators) PartitionOf(group string) kafka.PartitionID {
 	return c.s.Topic(OffsetsTopic).PartitionFor(group)
 }
 
-// of returns the coordinator of a group, or [kafka.None].
-func (c Coordinators) of(group string) int32 {
+// Of returns the coordinator of a group, or [kafka.None].
+func (c Coordinators) Of(group string) int32 {
 	return c.partitions[c.PartitionOf(group).Partition].Leader
 }
 
@@ -65,7 +64,7 @@ func (c Coordinators) of(group string) int32 {
 func (c Coordinators) awaitLoaded(ctx context.Context) error {
 	probes := c.probes()
 	return safety.Await(ctx, func() (string, error) {
-		for broker, groups := range lo.GroupBy(probes, c.of) {
+		for broker, groups := range lo.GroupBy(probes, c.Of) {
 			if broker == kafka.None {
 				continue
 			}
@@ -104,29 +103,32 @@ func (c Coordinators) probes() []string {
 //  4. The coordinator hides the last commits until it writes again. A repair would overlook them.
 //
 // Refresh makes such a coordinator write the record of an empty group, which Kafka soon deletes. It skips the
-// partitions that reject writes, and needs READ on all groups.
-func (c Coordinators) Refresh(ctx context.Context) error {
+// partitions that reject writes, and needs READ on all groups. It returns the brokers that may still hide commits, each
+// with the reason.
+func (c Coordinators) Refresh(ctx context.Context) (stale map[int32]error, err error) {
 	if err := c.awaitLoaded(ctx); err != nil {
-		return err
+		return nil, err
 	}
 
 	probes := lo.Filter(c.probes(), func(name string, _ int) bool { return health.IsWritable(c.s, c.PartitionOf(name)) })
-	var all errgroup.Group
-	for broker, groups := range lo.GroupBy(probes, c.of) {
-		all.Go(func() error {
-			if c.isCurrent(ctx, broker, groups, staleAfter) {
-				return nil
-			}
-			for _, name := range groups {
-				if err := c.create(ctx, name); err != nil {
-					return err
-				}
-			}
-			c.isCurrent(ctx, broker, groups, commitTimeout) // a partition that cannot commit must not stop the others
-			return ctx.Err()
-		})
+	byBroker := lo.GroupBy(probes, c.Of)
+	results := kafka.AskEach(lo.Keys(byBroker), func(id int32) error { return c.refresh(ctx, id, byBroker[id]) })
+	return lo.PickBy(results, func(_ int32, err error) bool { return err != nil }), ctx.Err()
+}
+
+func (c Coordinators) refresh(ctx context.Context, broker int32, probes []string) error {
+	if c.isCurrent(ctx, broker, probes, staleAfter) {
+		return nil
 	}
-	return all.Wait()
+	for _, name := range probes {
+		if err := c.create(ctx, name); err != nil {
+			return err
+		}
+	}
+	if !c.isCurrent(ctx, broker, probes, commitTimeout) {
+		return fmt.Errorf("broker %d has not shown its last commits within %s", broker, commitTimeout)
+	}
+	return nil
 }
 
 // isCurrent reports whether the coordinators of the groups have committed all that they have written, within the given
@@ -145,7 +147,7 @@ func (c Coordinators) isCurrent(ctx context.Context, broker int32, groups []stri
 func (c Coordinators) create(ctx context.Context, name string) error {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.SessionTimeoutMillis = name, defaultSessionTimeoutMillis
-	resp, err := c.client.Ask(ctx, c.of(name), req)
+	resp, err := c.client.Ask(ctx, c.Of(name), req)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.(*kmsg.JoinGroupResponse).ErrorCode)
 	}
@@ -172,7 +174,7 @@ func (c Coordinators) list(ctx context.Context) (map[string]Group, error) {
 
 		for _, g := range listed.Groups {
 			// Share groups keep their offsets elsewhere (KIP-932).
-			if g.GroupType != "share" && c.of(g.Group) == broker {
+			if g.GroupType != "share" && c.Of(g.Group) == broker {
 				// Kafka keeps the protocol type when the last member leaves. Connect, for one, has another, and no offsets.
 				isSubscribed := g.ProtocolType == "consumer" || g.ProtocolType == "streams"
 				groups[g.Group] = Group{Name: g.Group, Subscribed: isSubscribed, groupType: g.GroupType}
@@ -272,7 +274,7 @@ func (c Coordinators) members(ctx context.Context, g Group) (members []Member, e
 	case "streams": // KIP-1071
 		req = &kmsg.StreamsGroupDescribeRequest{Groups: []string{g.Name}}
 	}
-	resp, err := c.client.Ask(ctx, c.of(g.Name), req)
+	resp, err := c.client.Ask(ctx, c.Of(g.Name), req)
 
 	var code int16
 	switch resp := resp.(type) {
@@ -317,7 +319,7 @@ func (c Coordinators) evict(ctx context.Context, g Group, members []Member) erro
 		return nil
 	}
 	if g.groupType == "streams" { // Kafka has no request that removes these members, so leave on their behalf
-		resp, err := c.client.Ask(ctx, c.of(g.Name),
+		resp, err := c.client.Ask(ctx, c.Of(g.Name),
 			&kmsg.StreamsGroupHeartbeatRequest{Group: g.Name, MemberID: members[0].id, MemberEpoch: -1})
 		if err != nil {
 			return err
@@ -331,7 +333,7 @@ func (c Coordinators) evict(ctx context.Context, g Group, members []Member) erro
 		req.Members = append(req.Members,
 			kmsg.LeaveGroupRequestMember{MemberID: m.id, InstanceID: m.instanceID, Reason: &reason})
 	}
-	resp, err := c.client.Ask(ctx, c.of(g.Name), req)
+	resp, err := c.client.Ask(ctx, c.Of(g.Name), req)
 	if err != nil {
 		return err
 	}
@@ -371,7 +373,7 @@ func (c Coordinators) commit(ctx context.Context, group string, changes []Change
 		t.Partitions = append(t.Partitions, p)
 	}
 
-	resp, err := c.client.Ask(ctx, c.of(group), req)
+	resp, err := c.client.Ask(ctx, c.Of(group), req)
 	if err != nil {
 		return err
 	}

@@ -187,7 +187,7 @@ func (r Repair) Plan(ctx context.Context, except []string) ([]Group, error) {
 		return nil, err
 	}
 	for key := range r.pending {
-		if !lo.HasKey(listed, key.Group) && len(r.partitions) > 0 && r.of(key.Group) != kafka.None {
+		if !lo.HasKey(listed, key.Group) && len(r.partitions) > 0 && r.Of(key.Group) != kafka.None {
 			listed[key.Group] = Group{Name: key.Group}
 		}
 	}
@@ -296,7 +296,7 @@ func each(ctx context.Context, groups []Group, visit func(*Group) error) ([]Grou
 
 // plan asks the coordinator for the group's commits, and calls [Repair.decide].
 func (r Repair) plan(ctx context.Context, g *Group) error {
-	commits, err := r.offsets(ctx, r.of(g.Name), g.Name)
+	commits, err := r.offsets(ctx, r.Of(g.Name), g.Name)
 	if err == nil {
 		r.decide(g, slices.Concat(g.Members, r.Removed[g.Name]), commits)
 	}
