@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -343,7 +344,7 @@ func TestObserverThatStartsLateIsRebuiltAfterFailover(t *testing.T) {
 			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 				c.startLate(late)
 				c.Kill(1, 2, 3)
-				c.run(exit.Done, "failover --to d,e --fenced", "The oldest records of orders-0 are missing")
+				c.run(exit.Done, failoverToObservers, "The oldest records of orders-0 are missing")
 
 				// Writes need the incomplete replica until the lost site is back.
 				c.run(exit.Done, "salvage")
@@ -357,27 +358,122 @@ func TestObserverThatStartsLateIsRebuiltAfterFailover(t *testing.T) {
 	}
 }
 
+const failoverToObservers = "failover --to d,e --fenced"
+
+// requireLeads requires that the broker leads all partitions of orders, and still will after a preferred election.
+func (c *incident) requireLeads(broker int32) {
+	for number := range c.partitions {
+		p := c.Partition("orders", number)
+		require.Equal(c.t, broker, p.Leader, "partition %d", number)
+		require.Equal(c.t, broker, lo.Without(p.Replicas, 1, 2, 3)[0], "partition %d", number)
+	}
+}
+
+func TestObserverThatStartsLateIsNotPreferred(t *testing.T) {
+	for name, prepare := range map[string]func(*incident){
+		"below the size limit": func(c *incident) { c.SetTopicConfig("orders", "retention.bytes", "1000000000") },
+		"compacted, and older than retention.ms": func(c *incident) {
+			c.SetTopicConfig("orders", "cleanup.policy", "compact")
+			time.Sleep(8 * 24 * time.Hour)
+		},
+		"one leader epoch behind": func(c *incident) {
+			c.Pause(4)
+			c.Stop(c.Partition("orders", 0).Leader)
+			c.Write("orders", 1)
+			c.Kill(1, 2, 3)
+			c.Resume(4)
+		},
+		"promoted by the failover of one topic": func(c *incident) {
+			c.CreateTopic("payments", 1, twoObservers)
+			c.Kill(1, 2, 3)
+			c.run(exit.Done, failoverToObservers+" orders")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 4, twoObservers, func(c *incident) {
+				c.startLate(4)
+				prepare(c)
+				c.Kill(1, 2, 3)
+				c.run(exit.Done, failoverToObservers)
+				c.requireLeads(5)
+			})
+		})
+	}
+}
+
+func TestObserverThatStartsLateIsNotPreferredByAResumedFailover(t *testing.T) {
+	for change, hasCrashed := int32(1), true; hasCrashed; change++ {
+		withIncident(t, fakekafka.Spec{}, 4, twoObservers, func(c *incident) {
+			c.startLate(4)
+			c.Kill(1, 2, 3)
+			hasCrashed = c.crash(failoverToObservers, change)
+			c.try(c.t.Context(), strings.Fields(failoverToObservers)...)
+			c.requireLeads(5)
+		})
+	}
+}
+
+func TestSalvageRebuildsAnIncompleteReplicaInTheISR(t *testing.T) {
+	for name, prepare := range map[string]func(*incident){
+		"promoted by the policy": func(c *incident) {
+			c.SetDefault("observer.promotion", "always")
+			c.CreateTopic("payments", 1, []int32{1, 2, 3, 5})
+			c.SetDefault("observer.topic.payments.promotion", "none")
+			c.Write("payments", 5)
+			c.Kill(1, 2, 3, 4, 5)
+			for _, broker := range []int32{1, 2, 3} {
+				c.Truncate("payments", 0, broker, 2)
+			}
+			c.Start(1, 2, 3)
+			c.Write("payments", 3)
+			c.Start(4, 5)
+		},
+		"offline during the failover": func(c *incident) {
+			c.Kill(1, 2, 3, 4)
+			c.try(c.t.Context(), strings.Fields(failoverToObservers)...)
+			c.Start(1, 2, 3, 4)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+				c.startLate(4)
+				prepare(c)
+				time.Sleep(time.Minute)
+				require.Contains(c.t, c.Partition("orders", 0).ISR, int32(4))
+				c.run(exit.Done, "salvage")
+				c.requireCompleteLogs()
+			})
+		})
+	}
+}
+
 func TestSwitchoverRefusesAnObserverThatStartsLate(t *testing.T) {
-	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
-		c.startLate(4)
-		c.runReadOnly(exit.Refused, "switchover --to d,e --all", "observerctl salvage orders")
-		c.run(exit.Done, "salvage orders")
-		c.run(exit.Done, "switchover --to d,e --all")
-		c.requireCompleteLogs()
-	})
+	for _, policy := range []string{"none", "always"} {
+		withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+			c.startLate(4)
+			c.SetDefault("observer.promotion", policy)
+			time.Sleep(time.Minute)
+			c.runReadOnly(exit.Refused, "switchover --to d,e --all", "observerctl salvage orders")
+			c.run(exit.Done, "salvage orders")
+			c.run(exit.Done, "switchover --to d,e --all")
+			c.requireCompleteLogs()
+		})
+	}
 }
 
 func TestRetentionDoesNotUnbalanceAFailover(t *testing.T) {
-	for _, expired := range [][]int32{{3, 4}, {4, 5}} {
-		withTwoSites(t, []int{12}, func(c twoSites) {
-			c.SetTopicConfig("0", "retention.ms", "600000")
-			time.Sleep(20 * time.Minute)
-			c.Write("0", 3)
-			c.ExpireOn("0", 3, expired...)
-			c.Kill(eastBrokers...)
-			c.run(exit.Done, "failover --to west --fenced")
-			c.requireBalanced(westBrokers)
-		})
+	for key, limit := range map[string]string{"retention.ms": "600000", "retention.bytes": "100"} {
+		for _, expired := range [][]int32{{3, 4}, {4, 5}} {
+			withTwoSites(t, []int{12}, func(c twoSites) {
+				c.SetTopicConfig("0", key, limit)
+				time.Sleep(20 * time.Minute)
+				c.Write("0", 3)
+				c.ExpireOn("0", 3, expired...)
+				c.Kill(eastBrokers...)
+				c.run(exit.Done, "failover --to west --fenced")
+				c.requireBalanced(westBrokers)
+			})
+		}
 	}
 }
 

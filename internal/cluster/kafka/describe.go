@@ -425,6 +425,7 @@ func (t *Topic) setConfig(key, value string) error {
 		t.LeaderThrottled = value
 	case cleanupPolicy:
 		t.Compacted = strings.Contains(value, "compact")
+		t.neverExpires = !strings.Contains(value, "delete")
 	case remoteStorageEnable:
 		t.Tiered = strings.EqualFold(value, "true")
 	case deleteRetentionMs:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -237,7 +238,8 @@ func (s *Snapshot) replicas(want func(replica) bool) []replica {
 
 func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.resetLogs(s)
-	needStart := s.replicas(func(r replica) bool { return r.leads() || !r.trusted })
+	isRecovering := s.hasOpenRecovery() // a failover may have promoted an observer that starts late
+	needStart := s.replicas(func(r replica) bool { return r.leads() || !r.trusted || isRecovering })
 	in.readOffsets(ctx, needStart, earliestOffset, setStart)
 
 	// Followers go first, so that concurrent writes cannot make one appear longer than its leader.
@@ -252,6 +254,8 @@ func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.findUncommitted(ctx, s)
 	in.findDetached(ctx, s)
 }
+
+func (s *Snapshot) hasOpenRecovery() bool { return len(s.Observers.NoteConfigs(RecoveryNote)) > 0 }
 
 // resetLogs initializes [Partition.Logs], and sets [Log.Problem] for the logs that cannot be queried.
 func (in *inspection) resetLogs(s *Snapshot) {
@@ -459,15 +463,20 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 // both cases, so Incomplete is set only if there is other evidence of a loss: a diverged replica or an open recovery.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 	failovers := s.Observers.Failovers()
+	disks := sync.OnceValue(func() Disks { return in.Disks(ctx, s) })
 	startsLater := s.replicas(func(r replica) bool {
 		reference := r.reference()
-		if reference == nil || r.trusted || r.Start.Value <= reference.Start.Value {
+		if reference == nil || r.Start.Value <= reference.Start.Value {
 			return false
 		}
 
 		truncatedAt := failovers.LostFrom(r.topic, r.partition.ID, NoEpoch)
 		skipsFailover := reference.Start.Value <= truncatedAt && truncatedAt <= r.Start.Value
-		return r.topic.retentionBytes < 0 || skipsFailover
+		if skipsFailover || r.topic.neverExpires || r.topic.retentionBytes < 0 {
+			return true
+		}
+		size, isKnown := disks()[r.Broker].Logs[r.partitionID()]
+		return isKnown && size < r.topic.retentionBytes // Kafka deletes a segment only if the rest reaches the limit
 	})
 
 	if len(startsLater) == 0 {
@@ -475,9 +484,9 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 	}
 
 	diverged := s.replicas(func(r replica) bool { return r.Diverged })
-	recordsWereLost := len(diverged) > 0 || len(s.Observers.NoteConfigs(RecoveryNote)) > 0
+	recordsWereLost := len(diverged) > 0 || s.hasOpenRecovery()
 	retainedSince := func(r replica) int64 {
-		if r.topic.retentionMs < 0 {
+		if r.topic.neverExpires || r.topic.retentionMs < 0 {
 			return 0
 		}
 		return max(0, time.Now().Add(ClockSkew).UnixMilli()-r.topic.retentionMs)
@@ -486,7 +495,7 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 	itsReference := func(r replica) int32 { return r.reference().Broker }
 	in.listOffsets(ctx, startsLater, itsReference, retainedSince, func(r replica, offset, _ int64, err error) {
 		r.StartsLate = err == nil && offset >= 0 && offset < r.Start.Value
-		r.Incomplete = r.StartsLate && recordsWereLost
+		r.Incomplete = r.StartsLate && recordsWereLost && !r.trusted
 		if err != nil && r.partition.Leader != None { // an election must not depend on this
 			in.fail(r, err, describeTopics)
 		}
@@ -494,7 +503,7 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 }
 
 // reference returns the log whose first records r should have, or nil if it cannot be read. That is the leader's log.
-// Without a leader, it is the log that starts first among those that end in the same epoch as r.
+// Without a leader, it is the log that starts first among those that end in r's epoch or a later one.
 func (r replica) reference() *Log {
 	if r.comparable() {
 		return r.leader().Log
@@ -505,7 +514,8 @@ func (r replica) reference() *Log {
 
 	first := r.Log
 	for i := range r.partition.Logs {
-		if l := &r.partition.Logs[i]; l.LastEpoch == r.LastEpoch && l.Start.Value < first.Start.Value {
+		l := &r.partition.Logs[i]
+		if l.LastEpoch.Known && l.LastEpoch.Value >= r.LastEpoch.Value && l.Start.Value < first.Start.Value {
 			first = l
 		}
 	}

@@ -25,14 +25,15 @@ type Log struct {
 	// StartsLate reports that the log lacks some of the leader's first records, although the current retention settings
 	// would keep them. Fetching never restores these records. Without a leader, the log is compared with the other logs.
 	StartsLate bool
-	// Incomplete reports that the log starts late, and that a loss of records is the likely cause.
+	// Incomplete reports that the log starts late, and that a loss of records is the likely cause. It is never set
+	// for an in-sync full replica.
 	Incomplete bool
 	// trusted caches [Snapshot.trusted].
 	trusted bool
 	// watermark is the last sample of the replica's high watermark.
 	watermark int64
 	// Start is the log start offset, including records in tiered storage. For an in-sync full replica that does not lead,
-	// it is read only when Epochs is read.
+	// it is read only when Epochs is read, or while a recovery is open.
 	Start Value[int64]
 	// LocalStart is the offset below which a diverged replica of a tiered topic has its records only in remote storage.
 	// It is zero for all other logs.

@@ -121,6 +121,8 @@ type Topic struct {
 	Tiered bool
 	// DeleteRetention is delete.retention.ms, the time for which a compacted log keeps tombstones.
 	DeleteRetention time.Duration
+	// neverExpires reports that cleanup.policy lacks delete, so that retentionMs and retentionBytes do not apply.
+	neverExpires bool
 	// retentionMs and retentionBytes are retention.ms and retention.bytes. Negative values mean no limit.
 	retentionMs    int64
 	retentionBytes int64
@@ -222,7 +224,7 @@ func (s *Snapshot) Topic(name string) *Topic {
 
 // Retains reports whether retention.ms keeps a record of the given age. It is valid if MinISR is known.
 func (t *Topic) Retains(age time.Duration) bool {
-	return t.retentionMs < 0 || age.Milliseconds() < t.retentionMs
+	return t.neverExpires || t.retentionMs < 0 || age.Milliseconds() < t.retentionMs
 }
 
 // Partition returns the given partition, or nil.

@@ -127,7 +127,9 @@ func (state *State) IncompleteReplicas(s *kafka.Snapshot) (replicas []Replica) {
 	for p := range health.Partitions(s) {
 		for _, broker := range p.Replicas {
 			r := Replica{PartitionID: p.PartitionID(), Broker: broker}
-			if p.Replica(broker).Cause == health.CauseIncomplete || lo.HasKey(known, r) && !startsWithLeader(p, broker) {
+			// A broker that was offline during the election may have joined the ISR before its log was ever compared.
+			returnedLate := p.Log(broker).StartsLate && slices.Contains(state.Brokers, broker)
+			if p.Log(broker).Incomplete || returnedLate || lo.HasKey(known, r) && !startsWithLeader(p, broker) {
 				replicas = append(replicas, r)
 			}
 		}

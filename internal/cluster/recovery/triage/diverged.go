@@ -78,7 +78,7 @@ func WithIncomplete(s *kafka.Snapshot, sel operate.Selector, replicas []Diverged
 	for p := range health.Partitions(s) {
 		for _, l := range p.Logs {
 			r := p.Replica(l.Broker)
-			isRequested := len(sel) > 0 && l.StartsLate && r.Condition == health.CaughtUp
+			isRequested := len(sel) > 0 && l.StartsLate && r.Condition.Healthy()
 			if (r.Cause == health.CauseIncomplete || isRequested) && sel.Selects(p) {
 				incomplete := NewDivergedReplica(p, l.Broker)
 				incomplete.Observer.Incomplete = true
