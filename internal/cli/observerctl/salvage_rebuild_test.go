@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,6 +18,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/segment"
 )
 
 // To rebuild a replica, salvage removes it from the assignment and adds it again, so that it copies the leader's log.
@@ -490,4 +492,55 @@ func TestReplicaIsCompleteOnceItsLeaderHasDeletedTheSameRecords(t *testing.T) {
 		c.DeleteRecords("logs", 5)
 		require.Zero(c.t, c.status(exit.Failed).Recovery.Incomplete)
 	})
+}
+
+// sizeOf returns the size of a broker's log of partition 0, as a value for retention.bytes.
+func (c *incident) sizeOf(topic string, broker int32) string {
+	resp, err := c.Broker(broker).Request(c.t.Context(), kmsg.NewPtrDescribeLogDirsRequest())
+	require.NoError(c.t, err)
+	topics := resp.(*kmsg.DescribeLogDirsResponse).Dirs[0].Topics
+	i := slices.IndexFunc(topics, func(t kmsg.DescribeLogDirsResponseDirTopic) bool { return t.Topic == topic })
+	return fmt.Sprint(topics[i].Partitions[0].Size)
+}
+
+func TestSalvageKeepsReplicasThatRetentionHasShortened(t *testing.T) {
+	for name, prepare := range map[string]func(*incident){
+		"truncated to below the size limit": func(c *incident) {
+			c.write(15)
+			c.Pause(4, 5)
+			c.write(5)
+			c.ExpireOn("orders", 5, 1, 2, 3)
+			c.SetTopicConfig("orders", "retention.bytes", c.sizeOf("orders", 1))
+		},
+		"compacted to below the size limit": func(c *incident) {
+			c.SetTopicConfig("orders", "cleanup.policy", "compact,delete")
+			for range 20 {
+				require.NoError(c.t, c.Produce("orders", 0, segment.Record{Key: "k", Value: "v"}))
+			}
+			c.ExpireOn("orders", 2, 4)
+			c.SetTopicConfig("orders", "retention.bytes", c.sizeOf("orders", 4))
+			c.Compact("orders")
+		},
+		"in a topic that did not fail over": func(c *incident) {
+			c.CreateTopic("local", 1, []int32{1, 2})
+			c.Write("local", 6)
+			c.ExpireOn("local", 3, 2) // the retention was lower for a while
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+				prepare(c)
+				c.Kill(3, 2, 1)
+				c.Resume(4, 5)
+				c.run(exit.Done, failoverToObservers+" orders")
+				c.Start(1, 2, 3)
+				time.Sleep(time.Minute)
+				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+					assert.NotEqual(c.t, kmsg.AlterPartitionAssignments.Int16(), req.Key(), "a replica is deleted")
+					return nil
+				})
+				c.run(exit.Done, "salvage", "The recovery is finished")
+			})
+		})
+	}
 }

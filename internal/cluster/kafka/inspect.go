@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -22,6 +23,7 @@ const (
 	firstPause      = 10 * time.Millisecond // the first pause between polls; each later pause is twice as long
 	suspectAfter    = 5 * firstPause        // from this time on, check whether lagging followers have stopped
 	longestPause    = 250 * time.Millisecond
+	sizeTimeout     = time.Second // a slow disk must not hold up an election
 	inspectAttempts = 3
 )
 
@@ -238,8 +240,8 @@ func (s *Snapshot) replicas(want func(replica) bool) []replica {
 
 func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.resetLogs(s)
-	isRecovering := s.hasOpenRecovery() // a failover may have promoted an observer that starts late
-	needStart := s.replicas(func(r replica) bool { return r.leads() || !r.trusted || isRecovering })
+	failovers := s.Observers.Failovers()
+	needStart := s.replicas(func(r replica) bool { return r.leads() || r.mayStartLate(failovers) })
 	in.readOffsets(ctx, needStart, earliestOffset, setStart)
 
 	// Followers go first, so that concurrent writes cannot make one appear longer than its leader.
@@ -249,13 +251,11 @@ func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.readOffsets(ctx, s.replicas(replica.leads), latestOffset, setEnd)
 	in.watchFollowers(ctx, s, leadersAsked)
 	in.compareEpochs(ctx, s)
-	in.findIncomplete(ctx, s)
+	in.findIncomplete(ctx, s, failovers)
 	in.readTimestamps(ctx, s)
 	in.findUncommitted(ctx, s)
 	in.findDetached(ctx, s)
 }
-
-func (s *Snapshot) hasOpenRecovery() bool { return len(s.Observers.NoteConfigs(RecoveryNote)) > 0 }
 
 // resetLogs initializes [Partition.Logs], and sets [Log.Problem] for the logs that cannot be queried.
 func (in *inspection) resetLogs(s *Snapshot) {
@@ -461,12 +461,15 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 // earlier, which is harmless. But the leader may also have lost its log and reused offsets. A follower whose records
 // had all expired then keeps its old end offset, and never fetches the new records below it. The logs look the same in
 // both cases, so Incomplete is set only if there is other evidence of a loss: a diverged replica or an open recovery.
-func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
-	failovers := s.Observers.Failovers()
-	disks := sync.OnceValue(func() Disks { return in.Disks(ctx, s) })
+func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot, failovers Failovers) {
+	disks := sync.OnceValue(func() Disks {
+		ctx, cancel := context.WithTimeout(ctx, sizeTimeout)
+		defer cancel()
+		return in.Disks(ctx, s)
+	})
 	startsLater := s.replicas(func(r replica) bool {
 		reference := r.reference()
-		if reference == nil || r.Start.Value <= reference.Start.Value {
+		if reference == nil || r.Start.Value <= reference.Start.Value || !r.mayStartLate(failovers) {
 			return false
 		}
 
@@ -475,8 +478,12 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 		if skipsFailover || r.topic.neverExpires || r.topic.retentionBytes < 0 {
 			return true
 		}
+		// Retention by size never takes a log below the limit. Compaction can, and a truncation can by a little.
+		if r.topic.Compacted {
+			return false
+		}
 		size, isKnown := disks()[r.Broker].Logs[r.partitionID()]
-		return isKnown && size < r.topic.retentionBytes // Kafka deletes a segment only if the rest reaches the limit
+		return isKnown && size < r.topic.retentionBytes/2
 	})
 
 	if len(startsLater) == 0 {
@@ -484,7 +491,7 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 	}
 
 	diverged := s.replicas(func(r replica) bool { return r.Diverged })
-	recordsWereLost := len(diverged) > 0 || s.hasOpenRecovery()
+	recordsWereLost := len(diverged) > 0 || len(s.Observers.NoteConfigs(RecoveryNote)) > 0
 	retainedSince := func(r replica) int64 {
 		if r.topic.neverExpires || r.topic.retentionMs < 0 {
 			return 0
@@ -500,6 +507,12 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot) {
 			in.fail(r, err, describeTopics)
 		}
 	})
+}
+
+// mayStartLate reports whether the start of the log must be checked. An in-sync full replica is checked only after a
+// failover of its partition, because it may have been an observer until then.
+func (r replica) mayStartLate(failovers Failovers) bool {
+	return !r.trusted || failovers.LostFrom(r.topic, r.partition.ID, NoEpoch) < math.MaxInt64
 }
 
 // reference returns the log whose first records r should have, or nil if it cannot be read. That is the leader's log.

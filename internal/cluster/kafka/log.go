@@ -33,7 +33,7 @@ type Log struct {
 	// watermark is the last sample of the replica's high watermark.
 	watermark int64
 	// Start is the log start offset, including records in tiered storage. For an in-sync full replica that does not lead,
-	// it is read only when Epochs is read, or while a recovery is open.
+	// it is read only when Epochs is read, or after a failover of the partition.
 	Start Value[int64]
 	// LocalStart is the offset below which a diverged replica of a tiered topic has its records only in remote storage.
 	// It is zero for all other logs.
