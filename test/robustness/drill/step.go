@@ -245,7 +245,7 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 			d.outlastHold()
 			d.killedFailover = s.Kind == advice.Failover && configChanged() && d.lacksElection(o)
 			// Before the election, status warns not to start a broker with an empty disk, and the operator heeds that.
-			mayStart := len(d.elected) > 0 || lo.None(d.wiped, d.stranded)
+			mayStart := len(d.elected) > 0 || !lo.Some(d.wiped, d.stranded)
 			if mayStart && d.vary(3, "incident", "the old site is within reach again") {
 				d.bringBack()
 			}
