@@ -172,8 +172,8 @@ func (r ProtectRequest) planTopic(
 		return counts, nil, err
 	}
 	if assignErr != nil {
-		return counts, nil, advice.Refusef("%s should be %s (full replicas + observers), but %w. --replicas and --count "+
-			"change these numbers", t.Name, counts, assignErr)
+		return counts, nil, advice.Refusef("%s should be %s (full replicas + observers), but %w. "+
+			"'protect --replicas N --count N' changes these numbers", t.Name, counts, assignErr)
 	}
 	return counts, changed, nil
 }

@@ -302,13 +302,16 @@ func Moves(s *kafka.Snapshot, assignments []layout.Assignment) ([]Move, error) {
 	return moves, nil
 }
 
-// summaryError wraps several errors. Its message includes only the first few.
+// summaryError wraps several errors. Its message includes only the first.
 type summaryError []error
 
 func (s summaryError) Unwrap() []error { return s }
 
 func (s summaryError) Error() string {
-	return textutil.JoinFirst(lo.Map(s, func(err error, _ int) string { return err.Error() }))
+	if len(s) == 1 {
+		return s[0].Error()
+	}
+	return fmt.Sprintf("%s. %s cannot be moved either", s[0], textutil.Count(len(s)-1, "more partition"))
 }
 
 // moveBlocker returns the reason why the partition must not begin or continue a move, or nil.
