@@ -449,6 +449,33 @@ func TestSalvageRebuildsAnIncompleteReplicaInTheISR(t *testing.T) {
 	}
 }
 
+func TestLeaderMayNotRestartWhileItsSuccessorStartsLate(t *testing.T) {
+	for name, lost := range map[string][]int32{"promoted": {1, 2, 3}, "offline during the failover": {1, 2, 3, 4}} {
+		t.Run(name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+				c.startLate(4)
+				c.Kill(lost...)
+				c.try(c.t.Context(), strings.Fields(failoverToObservers)...)
+				c.Start(lost...)
+				c.SetDefault("observer.promotion", "always") // so that the ISR has a spare member
+				time.Sleep(time.Minute)
+
+				c.runReadOnly(exit.Failed, "status --can-restart 5 -o json", `"restart-loses-records"`)
+				c.run(exit.Done, "salvage orders")
+				c.runReadOnly(exit.Done, "status --can-restart 5")
+			})
+		})
+	}
+}
+
+func TestPromoteWarnsOfAnObserverThatStartsLate(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.startLate(4)
+		c.runReadOnly(exit.Done, "promote 4 --dry-run", "The oldest records of orders-0 are missing on broker 4")
+		require.NotContains(c.t, c.run(exit.Done, "promote 5"), "oldest records")
+	})
+}
+
 func TestSwitchoverRefusesAnObserverThatStartsLate(t *testing.T) {
 	for _, policy := range []string{"none", "always"} {
 		withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {

@@ -17,3 +17,10 @@ func UncleanPromotionRisk(topics string) string {
 	return "Unclean leader election is enabled for " + topics +
 		": Kafka can elect a promoted observer there, even if it lacks acknowledged records."
 }
+
+// LateStartRisk returns the warning about replicas that lack old records which another replica has. Followers discard
+// the records below their leader's first offset.
+func LateStartRisk(partitions, brokers string) string {
+	return "The oldest records of " + partitions + " are missing on " + brokers +
+		". All replicas discard them if such a broker leads the partition."
+}

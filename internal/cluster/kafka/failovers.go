@@ -171,6 +171,11 @@ func (f Failovers) LostFrom(t *Topic, partition, lastEpoch int32) int64 {
 	return entry.End
 }
 
+// includes reports whether the partition has failed over.
+func (f Failovers) includes(t *Topic, p *Partition) bool {
+	return f.LostFrom(t, p.ID, NoEpoch) < math.MaxInt64
+}
+
 // MaxFailovers returns how many elections are stored at most, so that they leave room for the other notes.
 func (o *Observers) MaxFailovers() int {
 	if o.ZooKeeper {

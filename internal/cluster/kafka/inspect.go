@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -45,9 +44,9 @@ func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, erro
 }
 
 // InspectHealth is like [Client.Inspect] for all topics, and is meant for reports. It skips the logs of followers that
-// are in-sync full replicas, unless the RPO depends on them, because the ISR already shows their health. It rechecks
-// conditions that may be temporary: a change that has not reached all brokers, a voter whose fetch is overdue, or a
-// quorum without a leader.
+// are in-sync full replicas, because the ISR already shows their health, unless the RPO depends on them or their
+// partition has failed over. It rechecks conditions that may be temporary: a change that has not reached all brokers, a
+// voter whose fetch is overdue, or a quorum without a leader.
 func (c *Client) InspectHealth(ctx context.Context) (*Snapshot, error) {
 	began := time.Now()
 	s, err := c.inspect(ctx, nil, true)
@@ -239,8 +238,8 @@ func (s *Snapshot) replicas(want func(replica) bool) []replica {
 }
 
 func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
-	in.resetLogs(s)
 	failovers := s.Observers.Failovers()
+	in.resetLogs(s, failovers)
 	needStart := s.replicas(func(r replica) bool { return r.leads() || r.mayStartLate(failovers) })
 	in.readOffsets(ctx, needStart, earliestOffset, setStart)
 
@@ -258,11 +257,11 @@ func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 }
 
 // resetLogs initializes [Partition.Logs], and sets [Log.Problem] for the logs that cannot be queried.
-func (in *inspection) resetLogs(s *Snapshot) {
+func (in *inspection) resetLogs(s *Snapshot, failovers Failovers) {
 	var logs []Log
 	for t, p := range s.Partitions() {
 		logs = logs[:0]
-		skipTrusted := in.skipTrusted && !s.mixesRolesInRack(t, p)
+		skipTrusted := in.skipTrusted && !s.mixesRolesInRack(t, p) && !failovers.includes(t, p)
 		for _, id := range p.Replicas {
 			l := Log{Broker: id, trusted: s.trusted(t, p, id)}
 			switch b := s.Broker(id); {
@@ -512,7 +511,7 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot, failovers
 // mayStartLate reports whether the start of the log must be checked. An in-sync full replica is checked only after a
 // failover of its partition, because it may have been an observer until then.
 func (r replica) mayStartLate(failovers Failovers) bool {
-	return !r.trusted || failovers.LostFrom(r.topic, r.partition.ID, NoEpoch) < math.MaxInt64
+	return !r.trusted || failovers.includes(r.topic, r.partition)
 }
 
 // reference returns the log whose first records r should have, or nil if it cannot be read. That is the leader's log.

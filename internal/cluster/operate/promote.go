@@ -128,17 +128,33 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 		c.note("Not waiting for offline %s.", textutil.Brokers(offline))
 	}
 
+	c.notePromotionRisks(s)
+	return c, nil
+}
+
+// notePromotionRisks warns about the partitions that lose records if a promoted observer becomes their leader.
+func (c *Change) notePromotionRisks(s *kafka.Snapshot) {
+	var latePartitions []string
+	var lateBrokers []int32
 	for p := range health.Partitions(s) {
-		isPromoted := func(b int32) bool { return p.IsObserver(b) && c.joins(p, b) }
-		if p.Topic.UncleanElection && slices.ContainsFunc(p.Replicas, isPromoted) {
+		promoted := lo.Filter(p.Replicas, func(b int32, _ int) bool { return p.IsObserver(b) && c.joins(p, b) })
+		if p.Topic.UncleanElection && len(promoted) > 0 {
 			c.UncleanTopics = append(c.UncleanTopics, p.Topic.Name)
 		}
+		if late := lo.Filter(promoted, func(b int32, _ int) bool { return p.Log(b).StartsLate }); len(late) > 0 {
+			latePartitions = append(latePartitions, p.Name())
+			lateBrokers = lo.Union(lateBrokers, late)
+		}
 	}
+
 	c.UncleanTopics = slices.Compact(c.UncleanTopics)
 	if len(c.UncleanTopics) > 0 {
 		c.note("%s", advice.UncleanPromotionRisk(textutil.JoinFirst(c.UncleanTopics)))
 	}
-	return c, nil
+	if len(lateBrokers) > 0 {
+		slices.Sort(lateBrokers)
+		c.note("%s", advice.LateStartRisk(textutil.JoinFirst(latePartitions), textutil.Brokers(lateBrokers)))
+	}
 }
 
 // neededDespite returns the brokers that the updates demote although partitions need them to reach min.insync.replicas,

@@ -101,16 +101,26 @@ func replicasBehind(f *facts, match func(fault) bool) *Finding {
 }
 
 func checkObserverStartsLate(f *facts) *Finding {
+	finding := f.describeLateStart(func(p health.Partition, id int32) bool { return p.Lists(id) && !p.Log(id).Incomplete })
+	return ifExplained(finding)
+}
+
+// describeLateStart describes the matching replicas that start late, and says how to copy them again.
+func (f *facts) describeLateStart(match func(p health.Partition, broker int32) bool) *Finding {
 	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
-		return p.Lists(id) && p.Log(id).StartsLate && !p.Log(id).Incomplete
+		return p.Log(id).StartsLate && match(p, id)
 	})
+	finding := &Finding{Nodes: brokers, Partitions: names}
 	if len(brokers) == 0 {
-		return nil
+		return finding
 	}
-	return (&Finding{Nodes: brokers, Partitions: names}).explain("%s the oldest records of %s, which the leader still "+
-		"has. This is normal after the retention was lowered for a while. "+
-		"A failover would lose them, in addition to the observer lag.",
-		subject("Observer", brokers, "lacks", "lack"), textutil.JoinFirst(names))
+
+	remedy := "run 'observerctl salvage TOPIC'"
+	if f.minimal {
+		remedy = "stop such a broker, delete its directory of the partition, and start it"
+	}
+	return finding.explain("%s", advice.LateStartRisk(textutil.JoinFirst(names), textutil.Brokers(brokers))).
+		explain("That happens if the retention was lower for a while. To copy the records again, %s.", remedy)
 }
 
 func checkReplicaUnreadable(f *facts) *Finding {

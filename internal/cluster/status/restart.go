@@ -36,6 +36,7 @@ var restartChecks = []struct {
 }{
 	{"restart-loses-quorum", Failing, checkRestartLosesQuorum},
 	{"restart-without-leader", Failing, checkRestartWithoutLeader},
+	{"restart-loses-records", Failing, checkRestartLosesRecords},
 	{"restart-exceeds-max-lag", Failing, checkRestartExceedsMaxLag},
 	{"restart-below-min-isr", Failing, checkRestartBelowMinISR},
 	{"restart-stops-exempt-topic", Risk, checkRestartStopsExemptTopic},
@@ -43,8 +44,8 @@ var restartChecks = []struct {
 }
 
 // CanRestart checks whether brokers and controllers may be stopped now, all at once. Without them, every partition
-// must keep its leader and min.insync.replicas, every lag limit must keep a remote copy, and the quorum must keep its
-// majority. All other nodes must be online and caught up.
+// must keep a leader, its records and min.insync.replicas, every lag limit must keep a remote copy, and the quorum must
+// keep its majority. All other nodes must be online and caught up.
 //
 // The snapshot must come from [kafka.Client.InspectForRestart]. An unknown node is an [errkind.Invalid] error.
 func CanRestart(s *kafka.Snapshot, ids []int32, o Options) (*RestartCheck, error) {
@@ -136,6 +137,16 @@ func checkRestartLosesQuorum(f *facts, ids []int32) *Finding {
 
 func checkRestartWithoutLeader(f *facts, ids []int32) *Finding {
 	return aboutPartitions(f.partitionsWhere(atStake(f, ids, isLeaderless)), "There is no leader for %s.")
+}
+
+// checkRestartLosesRecords finds the partitions in which a replica that starts late could take over as the leader.
+func checkRestartLosesRecords(f *facts, ids []int32) *Finding {
+	return ifExplained(f.describeLateStart(func(p health.Partition, id int32) bool {
+		remaining := lo.Without(p.ISR, ids...)
+		// The controller elects an observer only if the ISR has no other member.
+		isEligible := slices.Contains(remaining, id) && (!p.IsObserver(id) || lo.EveryBy(remaining, p.IsObserver))
+		return slices.Contains(ids, p.Leader) && isEligible
+	}))
 }
 
 func checkRestartExceedsMaxLag(f *facts, ids []int32) *Finding {

@@ -263,9 +263,8 @@ func (pl *planner) chooseWarnings() {
 	if late := pl.lateReplicas(); len(late) > 0 {
 		names := lo.Uniq(lo.Map(late, func(r state.Replica, _ int) string { return r.PartitionID.String() }))
 		brokers := sortedSet(lo.Map(late, func(r state.Replica, _ int) int32 { return r.Broker }))
-		pl.warnings.Risks = lo.Union(pl.warnings.Risks, []string{fmt.Sprintf(
-			"The oldest records of %s are missing on %s. All replicas discard them if such a broker leads the partition.",
-			textutil.JoinFirst(names), textutil.Brokers(brokers))})
+		risk := advice.LateStartRisk(textutil.JoinFirst(names), textutil.Brokers(brokers))
+		pl.warnings.Risks = lo.Union(pl.warnings.Risks, []string{risk})
 	}
 
 	lowered := lo.KeyBy(pl.site.MinISR, func(m state.MinISR) string { return m.Topic })

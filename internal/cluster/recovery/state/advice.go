@@ -198,7 +198,8 @@ func (o *Outstanding) Findings() []string {
 	add(o.TemporaryOverrides, "Observer settings or assignments have temporary values.")
 	add(len(o.Stale) > 0, "Compacted topics on %s may still have keys that were deleted during the outage.",
 		textutil.Brokers(o.Stale))
-	add(o.Incomplete > 0, "The leaders' oldest records are missing on %s.", textutil.Count(o.Incomplete, "replica"))
+	add(o.Incomplete > 0, "The leaders' oldest records are missing on %s, and are lost if such a replica takes over. "+
+		"Do not restart a leader before the salvage.", textutil.Count(o.Incomplete, "replica"))
 	add(o.IsBlocked() && o.Diverged > 0, "The records of the diverged replicas have been exported or written off.")
 	add(o.IsBlocked(), "The remaining replicas can be copied again once those on %s are back or replaced.",
 		textutil.Brokers(o.Blockers))
