@@ -20,8 +20,8 @@ observers.preferredLeader(targetReplicas)
 // endregion
 
 // region reassignment: a reassignment does not wait for existing observers, unless writes will depend on them
-ObserverRoles roles = new ObserverRoles(observers, targetReplicas, targetAdding, targetRemoving);
-reassignmentReplicas.notAwaited = roles.observersNotAwaited(minISR);
+if (reassignmentReplicas.isReassignmentInProgress()) reassignmentReplicas.notAwaited =
+    new ObserverRoles(observers, targetReplicas, targetAdding, targetRemoving).observersNotAwaited(minISR);
 // endregion
 
 // region leader-unclean: an unclean election never picks an observer
