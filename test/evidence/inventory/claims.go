@@ -1,15 +1,18 @@
 package inventory
 
 import (
+	"cmp"
 	"fmt"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/robustness/check"
 	"observer-patch/test/robustness/scenario"
 )
 
-// claim is a row of the "Guarantees" table on the index page. It links a guarantee to the scenario that demonstrates
-// it.
+// claim is a row of a table of guarantees on the index page. It links a guarantee to the scenario that demonstrates it.
 type claim struct {
 	// text states the guarantee. It must not promise more than the scenario checks.
 	text     string
@@ -19,7 +22,67 @@ type claim struct {
 	figure string
 }
 
-var claims = []claim{
+// guarantees is a section of the index page. It quotes only the runs of its own profile.
+type guarantees struct {
+	profile versions.Profile
+	heading string
+	claims  []claim
+}
+
+var allGuarantees = []guarantees{
+	{profile: versions.Minimal, heading: "What the default profile guarantees", claims: minimalClaims},
+	{profile: versions.Full, heading: "What the full profile guarantees", claims: fullClaims},
+}
+
+var minimalClaims = []claim{
+	{
+		text:     "`acks=all` does not wait for an observer: writes continue when it is killed (longest pause)",
+		scenario: "S3",
+		figure:   "longest pause of writes after: kill -9",
+	},
+	{
+		text:     "When a leader is killed, another in-sync replica leads, and no acknowledged record is lost",
+		scenario: "S1",
+		figure:   check.NoLoss,
+	},
+	{
+		text:     "An observer that is 30,000 records behind joins the ISR only after it has caught up",
+		scenario: "S5",
+		figure:   "it is in the ISR only with everything",
+	},
+	{
+		text:     "Under random faults, `watch` restores writes by promotion, and no acknowledged record is lost",
+		scenario: scenario.WatchSoak,
+		figure:   check.NoLoss,
+	},
+	{
+		text:     "Topics that Kafka places during those faults get an observer, and keep their number of full replicas",
+		scenario: scenario.WatchSoak,
+		figure:   "every topic ends with its full replicas",
+	},
+	{
+		text:     "If all in-sync replicas are lost, an observer that is behind does not lead until an operator elects it",
+		scenario: "S4",
+		figure:   "no leader until an operator decides",
+	},
+	{
+		text:     "That election loses only the records that the observer had not copied",
+		scenario: "S4",
+		figure:   "no more acknowledged records are lost",
+	},
+	{
+		text:     "A new controller knows the observers at once, and keeps them out of the ISR of a new topic",
+		scenario: "S8",
+		figure:   "a topic starts without the observer",
+	},
+	{
+		text:     "A damaged `observer.ids` file does not promote an observer",
+		scenario: "S7",
+		figure:   "the observer stays an observer",
+	},
+}
+
+var fullClaims = []claim{
 	{
 		text:     "`acks=all` does not wait for an observer 100 ms away, but would for a full member",
 		scenario: "S22",
@@ -51,11 +114,6 @@ var claims = []claim{
 		text:     "Writes continue while the observer's zone is cut off (longest pause)",
 		scenario: "S14",
 		figure:   "longest pause of writes after: cut link",
-	},
-	{
-		text:     "An observer that is 30,000 records behind joins the ISR only after it has caught up",
-		scenario: "S5",
-		figure:   "it is in the ISR only with everything",
 	},
 	{
 		text:     "Reassignments with observers complete, and the ISR always has a full member",
@@ -90,12 +148,14 @@ var claims = []claim{
 	},
 }
 
-// claimsTable returns a table with a row for each claim whose scenario has run. It fails if a passed run does not
-// contain the claim's figure.
-func claimsTable(runs Runs) (*report.Table, error) {
+// render adds the section to the page, with a row for each claim whose scenario has run. It fails if a passed run does
+// not contain the claim's figure.
+func (g guarantees) render(page *report.Page, all Runs) error {
+	ofProfile := lo.Filter(all, func(r Run, _ int) bool { return cmp.Or(r.Plan.Profile, versions.Full) == g.profile })
 	table := report.NewTable("guarantee", "measured", "run")
-	for _, c := range claims {
-		own := runs.OfScenario(c.scenario)
+	var quoted Runs
+	for _, c := range g.claims {
+		own := ofProfile.OfScenario(c.scenario).Latest()
 		if len(own) == 0 {
 			continue
 		}
@@ -105,11 +165,16 @@ func claimsTable(runs Runs) (*report.Table, error) {
 			figure = "**not shown: " + worst.Outcome.Verdict + "**"
 		}
 		if figure == "" {
-			return nil, fmt.Errorf("%s has nothing that begins with %q, the figure for: %s", worst.Path, c.figure, c.text)
+			return fmt.Errorf("%s has nothing that begins with %q, the figure for: %s", worst.Path, c.figure, c.text)
 		}
 		table.Row(c.text, figure, worst.title())
+		quoted = append(quoted, own...)
 	}
-	return table, nil
+
+	page.Heading(2, "%s", g.heading)
+	page.Text(quoted.Staleness().Notice())
+	page.Table(table)
+	return nil
 }
 
 // worst returns the first run that did not pass, or else the slowest run. In a tie, the newest Kafka version wins. runs

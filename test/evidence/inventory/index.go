@@ -23,22 +23,15 @@ again. The others can be older than the patch. Each page gives the commit, and t
 
 // renderIndex renders the index page. Every figure on it is computed from the stored results.
 func (inv *Inventory) renderIndex() (string, error) {
-	var runs Runs
-	for _, c := range claims {
-		runs = append(runs, inv.Runs.OfScenario(c.scenario).Latest()...)
-	}
-	guarantees, err := claimsTable(runs)
-	if err != nil {
-		return "", err
-	}
-
 	var page report.Page
 	page.Heading(1, "Evidence")
 	page.Textf(introduction, "`"+strings.Join(localkafka.JVMFlags(localkafka.LightStartFlags()), " ")+"`")
 
-	page.Heading(2, "Guarantees")
-	page.Text(runs.Staleness().Notice())
-	page.Table(guarantees)
+	for _, g := range allGuarantees {
+		if err := g.render(&page, inv.Runs); err != nil {
+			return "", err
+		}
+	}
 
 	page.Heading(2, "Results")
 	page.Text(resultsIntroduction)

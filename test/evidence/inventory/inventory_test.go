@@ -7,6 +7,7 @@ package inventory
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -174,6 +175,8 @@ func TestClaimsQuoteTheWorstRun(t *testing.T) {
 	stale := slow
 	stale.Staleness = evidence.PatchChanged
 	other := Run{Run: evidence.Run{Plan: newPlan(t, "S1")}}
+	ofOtherProfile := slow
+	ofOtherProfile.Plan.Profile = versions.Minimal
 	for _, tc := range []struct {
 		name string
 		runs Runs
@@ -183,6 +186,7 @@ func TestClaimsQuoteTheWorstRun(t *testing.T) {
 		{name: "the slowest run is quoted", runs: Runs{good, slow, good}, want: "| 1.9 s |"},
 		{name: "a failed run hides the figure", runs: Runs{good, failed, good}, want: "| **not shown: fail** |"},
 		{name: "a current run is preferred", runs: Runs{stale, good}, want: "| 1.2 s |"},
+		{name: "a run of the other profile is not quoted", runs: Runs{good, ofOtherProfile}, want: "| 1.2 s |"},
 		{name: "a stale run is labeled", runs: Runs{stale}, want: evidence.PatchChanged.Notice()},
 		{name: "a current run of another scenario hides nothing", runs: Runs{stale, other}, want: "| 1.9 s |"},
 	} {
@@ -193,7 +197,7 @@ func TestClaimsQuoteTheWorstRun(t *testing.T) {
 }
 
 func TestClaimsNameScenarios(t *testing.T) {
-	for _, c := range claims {
+	for _, c := range slices.Concat(minimalClaims, fullClaims) {
 		_, err := scenario.Find(c.scenario)
 		require.NoError(t, err, c.text)
 	}
