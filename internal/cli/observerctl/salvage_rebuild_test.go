@@ -11,6 +11,7 @@ import (
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
@@ -435,6 +436,15 @@ func TestSalvageRebuildsAnIncompleteReplicaInTheISR(t *testing.T) {
 			c.try(c.t.Context(), strings.Fields(failoverToObservers)...)
 			c.Start(1, 2, 3, 4)
 		},
+		"offline during a failover that elected only in another topic": func(c *incident) {
+			c.CreateTopic("payments", 1, twoObservers)
+			c.SetDefault("observer.topic.orders.promotion", "always")
+			time.Sleep(time.Minute)
+			c.Kill(4)
+			c.Kill(1, 2, 3)
+			c.try(c.t.Context(), strings.Fields(failoverToObservers)...)
+			c.Start(1, 2, 3, 4)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
@@ -463,6 +473,61 @@ func TestLeaderMayNotRestartWhileItsSuccessorStartsLate(t *testing.T) {
 				c.runReadOnly(exit.Failed, "status --can-restart 5 -o json", `"restart-loses-records"`)
 				c.run(exit.Done, "salvage orders")
 				c.runReadOnly(exit.Done, "status --can-restart 5")
+			})
+		})
+	}
+}
+
+func TestRestartIsRefusedForAGapThatOnlyTheFailoverHasSeen(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.startLate(4)
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, failoverToObservers)
+		c.Start(1, 2, 3)
+		c.SetDefault("observer.promotion", "always")
+		time.Sleep(time.Minute)
+		c.SetTopicConfig("orders", "retention.bytes", c.sizeOf("orders", 4)) // which could now explain the gap
+
+		c.runReadOnly(exit.Failed, "status --can-restart 5 -o json", `"restart-loses-records"`)
+	})
+}
+
+func TestRestartIsAllowedIfRetentionHasRemovedTheOffsetOfTheFailover(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.Kill(1, 2, 3)
+		c.run(exit.Done, failoverToObservers)
+		c.Start(1, 2, 3)
+		c.SetDefault("observer.promotion", "always")
+		time.Sleep(time.Minute)
+		c.write(20)
+		c.requireLeads(4)
+		c.ExpireOn("orders", 6, 5)
+		c.SetTopicConfig("orders", "retention.bytes", c.sizeOf("orders", 5))
+
+		c.runReadOnly(exit.Done, "status --can-restart 4")
+	})
+}
+
+func TestLogOfUnknownSizeIsNotTakenForComplete(t *testing.T) {
+	for name, answer := range map[string]func() error{
+		"slow":   func() error { time.Sleep(2 * time.Second); return nil },
+		"denied": func() error { return kerr.ClusterAuthorizationFailed },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+				c.startLate(4)
+				c.SetTopicConfig("orders", "retention.bytes", "1000000000")
+				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+					if req.Key() == kmsg.DescribeLogDirs.Int16() {
+						return answer()
+					}
+					return nil
+				})
+				c.run(exit.Refused, "switchover --to d,e --all", "observerctl salvage orders")
+
+				c.Kill(1, 2, 3)
+				c.run(exit.Done, failoverToObservers)
+				c.requireLeads(5)
 			})
 		})
 	}

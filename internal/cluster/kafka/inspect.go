@@ -22,7 +22,6 @@ const (
 	firstPause      = 10 * time.Millisecond // the first pause between polls; each later pause is twice as long
 	suspectAfter    = 5 * firstPause        // from this time on, check whether lagging followers have stopped
 	longestPause    = 250 * time.Millisecond
-	sizeTimeout     = time.Second // a slow disk must not hold up an election
 	inspectAttempts = 3
 )
 
@@ -44,9 +43,9 @@ func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, erro
 }
 
 // InspectHealth is like [Client.Inspect] for all topics, and is meant for reports. It skips the logs of followers that
-// are in-sync full replicas, because the ISR already shows their health, unless the RPO depends on them or their
-// partition has failed over. It rechecks conditions that may be temporary: a change that has not reached all brokers, a
-// voter whose fetch is overdue, or a quorum without a leader.
+// are in-sync full replicas, because the ISR already shows their health, unless the RPO depends on them or a
+// failover may have promoted them. It rechecks conditions that may be temporary: a change that has not reached all
+// brokers, a voter whose fetch is overdue, or a quorum without a leader.
 func (c *Client) InspectHealth(ctx context.Context) (*Snapshot, error) {
 	began := time.Now()
 	s, err := c.inspect(ctx, nil, true)
@@ -240,7 +239,7 @@ func (s *Snapshot) replicas(want func(replica) bool) []replica {
 func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	failovers := s.Observers.Failovers()
 	in.resetLogs(s, failovers)
-	needStart := s.replicas(func(r replica) bool { return r.leads() || r.mayStartLate(failovers) })
+	needStart := s.replicas(func(r replica) bool { return r.leads() || r.mayStartLate })
 	in.readOffsets(ctx, needStart, earliestOffset, setStart)
 
 	// Followers go first, so that concurrent writes cannot make one appear longer than its leader.
@@ -256,14 +255,21 @@ func (in *inspection) readLogs(ctx context.Context, s *Snapshot) {
 	in.findDetached(ctx, s)
 }
 
+func (s *Snapshot) hasOpenRecovery() bool { return len(s.Observers.NoteConfigs(RecoveryNote)) > 0 }
+
 // resetLogs initializes [Partition.Logs], and sets [Log.Problem] for the logs that cannot be queried.
 func (in *inspection) resetLogs(s *Snapshot, failovers Failovers) {
+	isRecovering := s.hasOpenRecovery()
 	var logs []Log
 	for t, p := range s.Partitions() {
 		logs = logs[:0]
-		skipTrusted := in.skipTrusted && !s.mixesRolesInRack(t, p) && !failovers.includes(t, p)
+		// A failover also swaps the roles in partitions that need no election.
+		isListed := func(id int32) bool { return s.Listed(t.Name, id) }
+		mayBePromoted := failovers.includes(t, p) || isRecovering && slices.ContainsFunc(p.Replicas, isListed)
+		skipTrusted := in.skipTrusted && !s.mixesRolesInRack(t, p) && !mayBePromoted
 		for _, id := range p.Replicas {
 			l := Log{Broker: id, trusted: s.trusted(t, p, id)}
+			l.mayStartLate = !l.trusted || mayBePromoted
 			switch b := s.Broker(id); {
 			case skipTrusted && l.trusted && id != p.Leader:
 				continue
@@ -461,19 +467,15 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 // had all expired then keeps its old end offset, and never fetches the new records below it. The logs look the same in
 // both cases, so Incomplete is set only if there is other evidence of a loss: a diverged replica or an open recovery.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot, failovers Failovers) {
-	disks := sync.OnceValue(func() Disks {
-		ctx, cancel := context.WithTimeout(ctx, sizeTimeout)
-		defer cancel()
-		return in.Disks(ctx, s)
-	})
+	disks := sync.OnceValue(func() Disks { return in.Disks(ctx, s) })
 	startsLater := s.replicas(func(r replica) bool {
 		reference := r.reference()
-		if reference == nil || r.Start.Value <= reference.Start.Value || !r.mayStartLate(failovers) {
+		if reference == nil || r.Start.Value <= reference.Start.Value || !r.mayStartLate {
 			return false
 		}
 
 		truncatedAt := failovers.LostFrom(r.topic, r.partition.ID, NoEpoch)
-		skipsFailover := reference.Start.Value <= truncatedAt && truncatedAt <= r.Start.Value
+		skipsFailover := !r.trusted && reference.Start.Value <= truncatedAt && truncatedAt <= r.Start.Value
 		if skipsFailover || r.topic.neverExpires || r.topic.retentionBytes < 0 {
 			return true
 		}
@@ -481,8 +483,7 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot, failovers
 		if r.topic.Compacted {
 			return false
 		}
-		size, isKnown := disks()[r.Broker].Logs[r.partitionID()]
-		return isKnown && size < r.topic.retentionBytes/2
+		return disks()[r.Broker].Logs[r.partitionID()] < r.topic.retentionBytes/2 // an unknown size explains no gap
 	})
 
 	if len(startsLater) == 0 {
@@ -490,7 +491,7 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot, failovers
 	}
 
 	diverged := s.replicas(func(r replica) bool { return r.Diverged })
-	recordsWereLost := len(diverged) > 0 || len(s.Observers.NoteConfigs(RecoveryNote)) > 0
+	recordsWereLost := len(diverged) > 0 || s.hasOpenRecovery()
 	retainedSince := func(r replica) int64 {
 		if r.topic.neverExpires || r.topic.retentionMs < 0 {
 			return 0
@@ -506,12 +507,6 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot, failovers
 			in.fail(r, err, describeTopics)
 		}
 	})
-}
-
-// mayStartLate reports whether the start of the log must be checked. An in-sync full replica is checked only after a
-// failover of its partition, because it may have been an observer until then.
-func (r replica) mayStartLate(failovers Failovers) bool {
-	return !r.trusted || failovers.includes(r.topic, r.partition)
 }
 
 // reference returns the log whose first records r should have, or nil if it cannot be read. That is the leader's log.

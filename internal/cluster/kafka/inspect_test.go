@@ -75,11 +75,7 @@ func (l *stubLog) lookUp(timestamp int64) int64 {
 
 func (l *stubLog) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	l.requests.Add(1)
-	if _, ok := req.(*kmsg.DescribeLogDirsRequest); ok {
-		<-ctx.Done() // as with a disk that hangs
-		return nil, ctx.Err()
-	}
-	if _, ok := req.(*kmsg.DescribeConfigsRequest); ok {
+	if key := kmsg.Key(req.Key()); key == kmsg.DescribeConfigs || key == kmsg.DescribeLogDirs {
 		return nil, kerr.ClusterAuthorizationFailed // the result must not depend on the broker's state
 	}
 	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {

@@ -30,10 +30,13 @@ type Log struct {
 	Incomplete bool
 	// trusted caches [Snapshot.trusted].
 	trusted bool
+	// mayStartLate is set if the start of the log must be checked. That is not necessary for an in-sync full replica,
+	// unless it may have been an observer until a failover.
+	mayStartLate bool
 	// watermark is the last sample of the replica's high watermark.
 	watermark int64
 	// Start is the log start offset, including records in tiered storage. For an in-sync full replica that does not lead,
-	// it is read only when Epochs is read, or after a failover of the partition.
+	// it is read only when Epochs is read, or if a failover may have promoted it.
 	Start Value[int64]
 	// LocalStart is the offset below which a diverged replica of a tiered topic has its records only in remote storage.
 	// It is zero for all other logs.

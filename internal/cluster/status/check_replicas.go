@@ -101,15 +101,14 @@ func replicasBehind(f *facts, match func(fault) bool) *Finding {
 }
 
 func checkObserverStartsLate(f *facts) *Finding {
-	finding := f.describeLateStart(func(p health.Partition, id int32) bool { return p.Lists(id) && !p.Log(id).Incomplete })
-	return ifExplained(finding)
+	return ifExplained(f.describeLateStart(func(p health.Partition, id int32) bool {
+		return p.Log(id).StartsLate && p.Lists(id) && !p.Log(id).Incomplete
+	}))
 }
 
-// describeLateStart describes the matching replicas that start late, and says how to copy them again.
+// describeLateStart describes the matching replicas as starting late, and says how to copy them again.
 func (f *facts) describeLateStart(match func(p health.Partition, broker int32) bool) *Finding {
-	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
-		return p.Log(id).StartsLate && match(p, id)
-	})
+	brokers, names := f.replicasWhere(match)
 	finding := &Finding{Nodes: brokers, Partitions: names}
 	if len(brokers) == 0 {
 		return finding

@@ -142,6 +142,9 @@ func checkRestartWithoutLeader(f *facts, ids []int32) *Finding {
 // checkRestartLosesRecords finds the partitions in which a replica that starts late could take over as the leader.
 func checkRestartLosesRecords(f *facts, ids []int32) *Finding {
 	return ifExplained(f.describeLateStart(func(p health.Partition, id int32) bool {
+		if !p.Log(id).StartsLate && !f.Recovery.IsIncomplete(p.PartitionID(), id) {
+			return false
+		}
 		remaining := lo.Without(p.ISR, ids...)
 		// The controller elects an observer only if the ISR has no other member.
 		isEligible := slices.Contains(remaining, id) && (!p.IsObserver(id) || lo.EveryBy(remaining, p.IsObserver))

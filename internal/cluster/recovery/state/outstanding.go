@@ -45,6 +45,8 @@ type Outstanding struct {
 	// Incomplete counts the replicas that lack their leader's oldest records. They keep the recovery open, because
 	// without one they look as if retention had removed those records.
 	Incomplete int `json:"incomplete,omitempty"`
+	// incomplete holds the replicas that Incomplete counts.
+	incomplete map[Replica]struct{}
 	// Blockers lists the brokers whose offline replicas keep all diverged, stale and incomplete replicas from being
 	// copied again. It is empty while a salvage could still export or repair one of them.
 	Blockers []int32 `json:"blockers,omitempty"`
@@ -93,11 +95,13 @@ func Assess(s *kafka.Snapshot) (*Outstanding, error) {
 // Outstanding returns the work that remains. The snapshot must come from [kafka.Client.Inspect].
 func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding {
 	stale := lo.Uniq(lo.Map(state.StaleReplicas(s), func(r Replica, _ int) int32 { return r.Broker }))
+	incomplete := lo.Keyify(state.IncompleteReplicas(s))
 	return &Outstanding{
 		Phase:              state.Phase,
 		Stale:              slices.Sorted(slices.Values(stale)),
 		Stalled:            state.Stalled,
-		Incomplete:         len(state.IncompleteReplicas(s)),
+		Incomplete:         len(incomplete),
+		incomplete:         incomplete,
 		Blockers:           state.blockers(s),
 		Began:              kafka.Known(state.Began),
 		Interrupted:        state.Running,
@@ -118,6 +122,11 @@ func (state *State) Outstanding(s *kafka.Snapshot, settled Settled) *Outstanding
 		MinISR:             state.MinISR,
 		MaxLag:             len(state.MaxLag) > 0,
 	}
+}
+
+// IsIncomplete reports whether [Outstanding.Incomplete] counts the replica. o may be nil.
+func (o *Outstanding) IsIncomplete(id kafka.PartitionID, broker int32) bool {
+	return o != nil && lo.HasKey(o.incomplete, Replica{PartitionID: id, Broker: broker})
 }
 
 // IncompleteReplicas returns the followers that lack their leader's oldest records, according to the snapshot or to an
