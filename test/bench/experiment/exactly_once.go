@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	beforeFailover = "before failover"
-	afterFailover  = "after failover"
+	beforeFailover  = "before failover"
+	afterFailover   = "after failover"
+	lastFullReplica = "last full replica"
 )
 
 var exactlyOnce = Experiment{
@@ -78,6 +79,7 @@ func runExactlyOnce(s *session) {
 		follower = 4
 	}
 	s.compareReplicas(c, rec, afterFailover, leader, follower)
+	s.describeLog(readLog(c, 2, ledger), lastFullReplica)
 	log := readLog(c, leader, ledger)
 	s.Texts["prefix"] = digest(log[:min(len(log), len(original))])
 }
@@ -166,5 +168,8 @@ func evaluateExactlyOnce(d Data) Report {
 			"%s, the view has none of the %v aborted records", phase, aborted)
 	}
 	r.invariant(same("prefix", key(beforeFailover, "leader", "log")), "the new leader's log begins with the old one's")
+	commits := func(labels ...string) float64 { return d.value(key(labels...), "commit markers") }
+	r.invariant(0 < commits(lastFullReplica) && commits(lastFullReplica) < commits(afterFailover, "leader"),
+		"transactions have committed both before and after an observer took over")
 	return r
 }
