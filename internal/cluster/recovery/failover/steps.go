@@ -186,7 +186,7 @@ func resumeOffsets(s *kafka.Snapshot, plan *plan, stored *state.State, settled s
 	for t, p := range s.Partitions() {
 		id := kafka.PartitionID{Topic: t.Name, Partition: p.ID}
 		winnerEnd, isTruncated := stored.TruncationOffsets.Get(id)
-		// The leader is new if it was online when the interrupted run planned the election.
+		// stored.Brokers were offline when the interrupted run planned the election, so any other leader is new.
 		electedEarlier := plan.resuming && isTruncated && !slices.Contains(stored.Brokers, p.Leader)
 		hasNewLeader := plan.elects(id) || electedEarlier
 		if !hasNewLeader || textutil.IsInternal(t.Name) {

@@ -32,7 +32,7 @@ import (
 //  2. Rule out a pairing if the clocks would have to differ too much, if a commit is paired with an abort, or if the
 //     durations do not fit.
 //  3. If both logs reach back to the start of the producer epoch, the nth marker comes from the nth attempt. Keep only
-//     that pairing, provided that step 2 has kept it too.
+//     that pairing if step 2 has kept it too. Otherwise, add it to those that step 2 has kept.
 //
 // If the remaining pairings disagree on the outcome, the transaction is aborted. So a pairing that is wrongly ruled out
 // can publish a transaction, while one that is wrongly kept can only abort it.
