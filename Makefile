@@ -145,6 +145,7 @@ evidence:
 ## release: binaries, SBOMs and packages in bin/release; requires 'make evidence' (make release SIGN=KEY)
 release: build-lab
 	$(LAB) recheck --fresh evidence
+	$(GO) test -count 1 -run StoredResultListsEveryMutant ./test/patch
 	@[ -z "$$(git status --porcelain)" ] || { echo 'A release is built from HEAD. Commit the evidence and all other changes first.' >&2; exit 1; }
 	ci/prerequisites release >/dev/null
 	PATH="$(CURDIR)/bin/tools:$$($(GO) env GOROOT)/bin:$$PATH" ci/build-twice $(SIGN)
