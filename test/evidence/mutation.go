@@ -68,8 +68,9 @@ func (m Mutation) Origins() []Origin {
 // Reusable returns the results that need not be recorded again, because they come from a clean commit and their patch
 // is still in present.
 func (m Mutation) Reusable(present []Patch) []MutantResult {
-	unchanged := unchangedVersions(m.Patches, present)
-	return lo.Filter(m.Results, func(r MutantResult, _ int) bool { return unchanged[r.Release] && r.Commit.Clean() })
+	return lo.Filter(m.Results, func(r MutantResult, _ int) bool {
+		return isUnchanged(m.Patches, present, r.Release, r.Profile) && r.Commit.Clean()
+	})
 }
 
 // Problems implements [Suite].

@@ -14,10 +14,11 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// Patch identifies the patch that a result measured on one Kafka version. It uses the same digests as outputs.lock, the
-// file that records the expected output of each build.
+// Patch identifies the patch that a result measured on one Kafka version and profile. It uses the same digests as
+// outputs.lock, the file that records the expected output of each build.
 type Patch struct {
-	Release string `json:"release"`
+	Release string           `json:"release"`
+	Profile versions.Profile `json:"profile,omitempty"`
 	// Jars maps the name of each patched jar to its SHA-256, if the measurement ran a bundle.
 	Jars map[string]string `json:"jars,omitempty"`
 	// Diff is the SHA-256 of the diff, if the measurement compiled the patch itself.
@@ -28,7 +29,7 @@ type Patch struct {
 func (p Patch) Describe() []string {
 	var lines []string
 	if p.Diff != "" {
-		lines = append(lines, fmt.Sprintf("the diff for %s, SHA-256 `%s`", p.Release, p.Diff))
+		lines = append(lines, fmt.Sprintf("the diff for %s (%s), SHA-256 `%s`", p.Release, p.Profile, p.Diff))
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Jars)) {
 		lines = append(lines, fmt.Sprintf("`%s`, SHA-256 `%s`", name, p.Jars[name]))
@@ -43,16 +44,15 @@ func (p Patch) matches(locked bundle.LockedOutput) bool {
 	return p.Diff != "" && p.Diff == locked.Diff
 }
 
-// unchangedVersions returns the set of Kafka versions whose stored diffs, one per profile, are all in present.
-func unchangedVersions(stored, present []Patch) map[string]bool {
-	unchanged := map[string]bool{}
-	for _, old := range stored {
-		soFar, seen := unchanged[old.Release]
-		unchanged[old.Release] = (soFar || !seen) && slices.ContainsFunc(present, func(p Patch) bool {
-			return p.Release == old.Release && p.Diff == old.Diff
-		})
-	}
-	return unchanged
+func (p Patch) isFor(release string, profile versions.Profile) bool {
+	return p.Release == release && p.Profile == profile
+}
+
+// isUnchanged reports whether the stored diff of a Kafka version and profile is in present.
+func isUnchanged(stored, present []Patch, release string, profile versions.Profile) bool {
+	old, found := lo.Find(stored, func(p Patch) bool { return p.isFor(release, profile) })
+	isSame := func(p Patch) bool { return p.isFor(release, profile) && p.Diff == old.Diff }
+	return found && slices.ContainsFunc(present, isSame)
 }
 
 // Staleness is the reason why a result is out of date. It is empty if the result is up to date.
@@ -121,19 +121,19 @@ func allTargets(data fs.FS) ([]versions.Target, error) {
 // Staleness returns [Fresh] if all measured patches match the current patch. It returns [PatchChanged] if one does not,
 // or if measured is empty.
 func (c Current) Staleness(measured ...Patch) Staleness {
-	unknown := func(p Patch) bool { return !slices.ContainsFunc(c.lockedFor(p.Release), p.matches) }
+	unknown := func(p Patch) bool { return !slices.ContainsFunc(c.lockedFor(p), p.matches) }
 	if len(measured) == 0 || slices.ContainsFunc(measured, unknown) {
 		return PatchChanged
 	}
 	return Fresh
 }
 
-// lockedFor returns the outputs.lock entries of all targets of a Kafka version. Entries of other versions must not be
-// used, because two versions can share a diff until a later change affects only one of them.
-func (c Current) lockedFor(version string) []bundle.LockedOutput {
+// lockedFor returns the outputs.lock entries of all targets with the Kafka version and profile of p. Entries of other
+// versions must not be used, because two versions can share a diff until a later change affects only one of them.
+func (c Current) lockedFor(p Patch) []bundle.LockedOutput {
 	var locked []bundle.LockedOutput
 	for target, results := range c.Outputs.Targets {
-		if strings.HasPrefix(target, version+"-") {
+		if strings.HasPrefix(target, p.Release+"-") && strings.HasSuffix(target, "-"+string(p.Profile)) {
 			locked = append(locked, results...)
 		}
 	}

@@ -23,20 +23,37 @@ func TestStalenessOfAResult(t *testing.T) {
 		measured []Patch
 		want     Staleness
 	}{
-		{name: "the jars of any locked JDK are fresh", measured: []Patch{{Release: "3.9.2", Jars: jars}}, want: Fresh},
-		{name: "a matching diff is fresh", measured: []Patch{{Release: "3.9.2", Diff: "dd"}}, want: Fresh},
-		{name: "another version's diff is stale", measured: []Patch{{Release: "3.9.1", Diff: "dd"}}, want: PatchChanged},
+		{
+			name:     "the jars of any locked JDK are fresh",
+			measured: []Patch{{Release: "3.9.2", Profile: "full", Jars: jars}},
+			want:     Fresh,
+		},
+		{name: "a matching diff is fresh", measured: []Patch{{Release: "3.9.2", Profile: "full", Diff: "dd"}}, want: Fresh},
+		{
+			name:     "another version's diff is stale",
+			measured: []Patch{{Release: "3.9.1", Profile: "full", Diff: "dd"}},
+			want:     PatchChanged,
+		},
+		{
+			name:     "another profile's jars are stale",
+			measured: []Patch{{Release: "3.9.2", Profile: "minimal", Jars: jars}},
+			want:     PatchChanged,
+		},
 		{
 			name:     "an incomplete set of jars is stale",
-			measured: []Patch{{Release: "3.9.2", Jars: map[string]string{"core.jar": "aa"}}},
+			measured: []Patch{{Release: "3.9.2", Profile: "full", Jars: map[string]string{"core.jar": "aa"}}},
 			want:     PatchChanged,
 		},
 		{
 			name:     "one outdated diff makes the result stale",
-			measured: []Patch{{Release: "3.9.2", Diff: "dd"}, {Release: "3.9.2", Diff: "ee"}},
+			measured: []Patch{{Release: "3.9.2", Profile: "full", Diff: "dd"}, {Release: "3.9.2", Profile: "full", Diff: "ee"}},
 			want:     PatchChanged,
 		},
-		{name: "a patch without digests is stale", measured: []Patch{{Release: "3.9.2"}}, want: PatchChanged},
+		{
+			name:     "a patch without digests is stale",
+			measured: []Patch{{Release: "3.9.2", Profile: "full"}},
+			want:     PatchChanged,
+		},
 		{name: "a result without a patch is stale", want: PatchChanged},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

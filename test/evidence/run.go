@@ -59,7 +59,9 @@ func EventsPath(root string, p scenario.Plan) string {
 }
 
 // Patch returns the patch that the run tested.
-func (r Run) Patch() Patch { return Patch{Release: r.Plan.Release, Jars: r.Plan.Jars} }
+func (r Run) Patch() Patch {
+	return Patch{Release: r.Plan.Release, Profile: cmp.Or(r.Plan.Profile, versions.Full), Jars: r.Plan.Jars}
+}
 
 // Record starts the history of a run in the scratch file path.
 func Record(path string, p scenario.Plan) (*history.Recorder, error) {

@@ -1,10 +1,12 @@
 package evidence
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
+	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/evidence/worktree"
 )
 
@@ -39,14 +41,23 @@ func TestReusableResults(t *testing.T) {
 	}
 }
 
-func TestAChangeToEitherProfileOutdatesTheMutantsOfAVersion(t *testing.T) {
-	mutation := Mutation{
-		Patches: []Patch{{Release: "4.1.0", Diff: "full"}, {Release: "4.1.0", Diff: "minimal"}},
-		Results: []MutantResult{{Mutant: Mutant{Release: "4.1.0"}, Origin: Origin{Commit: "0123456789ab"}}},
+func TestAChangeToOneProfileKeepsTheResultsOfTheOther(t *testing.T) {
+	origin := Origin{Commit: "0123456789ab"}
+	var mutation Mutation
+	var upstream UpstreamTests
+	for _, profile := range versions.Profiles {
+		tested := Patch{Release: "4.1.0", Profile: profile, Diff: string(profile)}
+		mutant := Mutant{Release: "4.1.0", Profile: profile}
+		mutation.Patches = append(mutation.Patches, tested)
+		mutation.Results = append(mutation.Results, MutantResult{Mutant: mutant, Origin: origin})
+		upstream.Put(tested, UpstreamModule{UpstreamRun: UpstreamRun{Release: "4.1.0", Profile: profile}, Origin: origin})
 	}
-	assert.Len(t, mutation.Reusable(mutation.Patches), 1)
-	assert.Empty(t, mutation.Reusable(mutation.Patches[:1]))
-	assert.Empty(t, mutation.Reusable(mutation.Patches[1:]))
+	present := slices.Clone(mutation.Patches)
+	present[1].Diff = "changed"
+
+	assert.Equal(t, mutation.Results[:1], mutation.Reusable(present))
+	want := UpstreamTests{Patches: upstream.Patches[:1], Modules: upstream.Modules[:1]}
+	assert.Equal(t, want, upstream.Reusable(present))
 }
 
 func TestPutReplacesTheResultOfAModule(t *testing.T) {

@@ -68,9 +68,7 @@ func (u UpstreamTests) Passed(run UpstreamRun) bool {
 
 // Put adds a result and the patch that it tested. It replaces an earlier result of the same run.
 func (u *UpstreamTests) Put(tested Patch, result UpstreamModule) {
-	u.Patches = slices.DeleteFunc(u.Patches, func(p Patch) bool {
-		return p.Release == tested.Release && p.Diff == tested.Diff
-	})
+	u.Patches = slices.DeleteFunc(u.Patches, func(p Patch) bool { return p.isFor(tested.Release, tested.Profile) })
 	u.Patches = append(u.Patches, tested)
 	u.Modules = slices.DeleteFunc(u.Modules, func(m UpstreamModule) bool { return m.UpstreamRun == result.UpstreamRun })
 	u.Modules = append(u.Modules, result)
@@ -79,10 +77,11 @@ func (u *UpstreamTests) Put(tested Patch, result UpstreamModule) {
 // Reusable returns the results that need not be recorded again, because they come from a clean commit and their patch
 // is still in present.
 func (u UpstreamTests) Reusable(present []Patch) UpstreamTests {
-	unchanged := unchangedVersions(u.Patches, present)
-	modules := lo.Filter(u.Modules, func(m UpstreamModule, _ int) bool { return unchanged[m.Release] && m.Commit.Clean() })
+	modules := lo.Filter(u.Modules, func(m UpstreamModule, _ int) bool {
+		return isUnchanged(u.Patches, present, m.Release, m.Profile) && m.Commit.Clean()
+	})
 	patches := lo.Filter(u.Patches, func(p Patch, _ int) bool {
-		return slices.ContainsFunc(modules, func(m UpstreamModule) bool { return m.Release == p.Release })
+		return slices.ContainsFunc(modules, func(m UpstreamModule) bool { return p.isFor(m.Release, m.Profile) })
 	})
 	return UpstreamTests{Patches: patches, Modules: modules}
 }

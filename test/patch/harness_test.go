@@ -146,11 +146,11 @@ func beginRecording(t *testing.T, stored evidence.Suite) worktree.Commit {
 }
 
 // testedPatch identifies the patch of a plan in a stored result.
-func testedPatch(t *testing.T, version string, plan *patch.Plan) evidence.Patch {
+func testedPatch(t *testing.T, plan *patch.Plan) evidence.Patch {
 	t.Helper()
 	digest, err := plan.Tree.Digest()
 	require.NoError(t, err)
-	return evidence.Patch{Release: version, Diff: digest}
+	return evidence.Patch{Release: plan.Target.Release.String(), Profile: plan.Target.Profile, Diff: digest}
 }
 
 func (h *harness) javac(t testing.TB, into string, files []string, options ...string) {

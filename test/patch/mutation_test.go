@@ -145,7 +145,7 @@ func openMutationResults(t *testing.T) *mutationResults {
 	r := &mutationResults{commit: beginRecording(t, &stored)}
 	for _, b := range mutatedBuilds() {
 		plan, _ := planOf(t, b)
-		r.Patches = append(r.Patches, testedPatch(t, b.version, plan))
+		r.Patches = append(r.Patches, testedPatch(t, plan))
 	}
 
 	forgetIfTestsChanged(t, &stored)

@@ -37,7 +37,7 @@ func TestUpstreamSuite(t *testing.T) {
 	var present []evidence.Patch
 	for _, b := range inBothProfiles(lo.Map(record.Patches, func(p evidence.Patch, _ int) string { return p.Release })) {
 		plan, _ := planOf(t, b)
-		present = append(present, testedPatch(t, b.version, plan))
+		present = append(present, testedPatch(t, plan))
 	}
 	record = record.Reusable(present)
 
@@ -68,7 +68,7 @@ func TestUpstreamSuite(t *testing.T) {
 				t.Run(module, func(t *testing.T) {
 					result := runModule(t, *stock, patched, plan, run)
 					result.Origin = evidence.NewOrigin(commit)
-					record.Put(testedPatch(t, b.version, plan), result)
+					record.Put(testedPatch(t, plan), result)
 					store(t)
 				})
 			}

@@ -94,7 +94,9 @@ type Data struct {
 	Texts   map[string]string    `json:"texts"`
 }
 
-func (c Conditions) patch() evidence.Patch { return evidence.Patch{Release: c.Release, Jars: c.Jars} }
+func (c Conditions) patch() evidence.Patch {
+	return evidence.Patch{Release: c.Release, Profile: c.Profile, Jars: c.Jars}
+}
 
 func key(labels ...string) string { return strings.Join(labels, "/") }
 

@@ -112,7 +112,7 @@ func TestRunWithOtherSettingsIsStale(t *testing.T) {
 	for _, e := range []Experiment{failover, zoneOutage, replication} {
 		t.Run(e.Name, func(t *testing.T) {
 			require.NotEmpty(t, e.settings)
-			d := Data{Conditions: Conditions{Release: "4.1.0", Jars: jars}, Texts: maps.Clone(e.settings)}
+			d := Data{Conditions: Conditions{Release: "4.1.0", Profile: "full", Jars: jars}, Texts: maps.Clone(e.settings)}
 			assert.Equal(t, evidence.Fresh, e.Evaluate(d, current).Staleness)
 			assert.Equal(t, evidence.PatchChanged, e.Evaluate(d, evidence.Current{}).Staleness)
 

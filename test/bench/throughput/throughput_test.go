@@ -78,7 +78,7 @@ func TestProducerThroughput(t *testing.T) {
 		digests, err := lab.Digests(kafka)
 		require.NoError(t, err)
 		jars[string(profile)] = kafka.Patched
-		record.Patches = append(record.Patches, evidence.Patch{Release: framework.Version, Jars: digests})
+		record.Patches = append(record.Patches, evidence.Patch{Release: framework.Version, Profile: profile, Jars: digests})
 	}
 	require.NoError(t, idle.Wait(t.Context(), slog.New(slog.NewTextHandler(t.Output(), nil))))
 

@@ -20,7 +20,7 @@ var commitHash = regexp.MustCompile(`^[0-9a-f]{12,}$`)
 
 // ignoredChanges are the git pathspecs of the files that recording evidence rewrites. Ignoring them allows one part of
 // the evidence to be recorded after another without a commit in between.
-var ignoredChanges = []string{":!evidence/", ":!outputs.lock", ":!*.md"}
+var ignoredChanges = []string{":!evidence/", ":!outputs.lock", ":!*.md", ":!docs/images/comparison.svg"}
 
 // ReadCommit returns the commit of the checkout whose root directory is root. Untracked files count as changes.
 func ReadCommit(root string) (Commit, error) {

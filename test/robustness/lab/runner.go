@@ -131,7 +131,7 @@ func (r *Runner) checkLocked(t versions.Target, d localkafka.Distribution) error
 	if err != nil {
 		return err
 	}
-	if r.Current.Staleness(evidence.Patch{Release: t.Release.String(), Jars: jars}) != evidence.Fresh {
+	if r.Current.Staleness(evidence.Patch{Release: t.Release.String(), Profile: t.Profile, Jars: jars}) != evidence.Fresh {
 		return fmt.Errorf("the jars of %s in %s are not in outputs.lock for the present patch; "+
 			"run 'make evidence-lock', and build the jars with the same JDK", t, r.Dist)
 	}
