@@ -508,22 +508,76 @@ func TestRestartIsAllowedIfRetentionHasRemovedTheOffsetOfTheFailover(t *testing.
 	})
 }
 
+// interceptSizes calls answer for each DescribeLogDirs request. An error replaces the response.
+func (c *incident) interceptSizes(answer func() error) {
+	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+		if req.Key() == kmsg.DescribeLogDirs.Int16() {
+			return answer()
+		}
+		return nil
+	})
+}
+
+func TestLogOfUnknownSizeIsNotDeleted(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.write(20)
+		c.ExpireOn("orders", 5, 4)
+		c.SetTopicConfig("orders", "retention.bytes", c.sizeOf("orders", 4))
+		c.interceptSizes(func() error { return kerr.ClusterAuthorizationFailed })
+
+		c.run(exit.Failed, "salvage orders", "DESCRIBE on the cluster")
+		require.Len(c.t, c.Records("orders", 0, 4), 20)
+	})
+}
+
+func TestFailoverElectsTheLongestOfTheLogsThatStartLate(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.SetDefault("observer.broker.ids", "3,4,5")
+		time.Sleep(time.Minute)
+		c.write(20)
+		c.Pause(3)
+		c.write(1)
+		c.ExpireOn("orders", 22, 4)
+		c.ExpireOn("orders", 2, 5)
+		c.Kill(1, 2)
+		c.Resume(3)
+
+		c.run(exit.Done, "failover --to c,d,e --fenced")
+		c.requireLeads(5)
+	})
+}
+
+func TestSalvageRebuildsAReplicaThatSkippedReusedOffsetsDespiteASizeLimit(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.Pause(5)
+		c.write(5)
+		c.Expire("orders")
+		c.Kill(1, 2, 3, 4)
+		c.Resume(5)
+		c.try(c.t.Context(), strings.Fields(failoverToObservers)...)
+		c.SetTopicConfig("orders", "min.insync.replicas", "1")
+		c.write(20)
+		c.Start(1, 2, 3, 4)
+		time.Sleep(time.Minute)
+		c.SetTopicConfig("orders", "retention.bytes", c.sizeOf("orders", 5))
+
+		c.run(exit.Done, "salvage")
+		require.Equal(c.t, c.Records("orders", 0, 5), c.Records("orders", 0, 4))
+	})
+}
+
 func TestLogOfUnknownSizeIsNotTakenForComplete(t *testing.T) {
 	for name, answer := range map[string]func() error{
 		"slow":   func() error { time.Sleep(2 * time.Second); return nil },
+		"failed": func() error { return kerr.RequestTimedOut },
 		"denied": func() error { return kerr.ClusterAuthorizationFailed },
 	} {
 		t.Run(name, func(t *testing.T) {
 			withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 				c.startLate(4)
 				c.SetTopicConfig("orders", "retention.bytes", "1000000000")
-				c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
-					if req.Key() == kmsg.DescribeLogDirs.Int16() {
-						return answer()
-					}
-					return nil
-				})
-				c.run(exit.Refused, "switchover --to d,e --all", "observerctl salvage orders")
+				c.interceptSizes(answer)
+				c.run(exit.Refused, "switchover --to d,e --all")
 
 				c.Kill(1, 2, 3)
 				c.run(exit.Done, failoverToObservers)

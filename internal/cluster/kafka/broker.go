@@ -61,28 +61,36 @@ type Disk struct {
 // It needs DESCRIBE on the cluster.
 func (c *Client) Disks(ctx context.Context, s *Snapshot) Disks {
 	disks := AskEach(s.responsive(), func(broker int32) Disk {
-		resp, err := c.Ask(ctx, broker, kmsg.NewPtrDescribeLogDirsRequest())
-		if err != nil {
-			return Disk{}
-		}
-
-		disk := Disk{Logs: map[PartitionID]int64{}}
-		for _, dir := range resp.(*kmsg.DescribeLogDirsResponse).Dirs {
-			if dir.ErrorCode == 0 && dir.TotalBytes > 0 {
-				disk.Free = append(disk.Free, dir.UsableBytes)
-			}
-			for _, t := range dir.Topics {
-				for _, p := range t.Partitions {
-					if !p.IsFuture {
-						disk.Logs[PartitionID{Topic: t.Topic, Partition: p.Partition}] = p.Size
-					}
-				}
-			}
-		}
+		disk, _ := c.disk(ctx, broker)
 		return disk
 	})
 	maps.DeleteFunc(disks, func(_ int32, d Disk) bool { return d.Logs == nil })
 	return disks
+}
+
+func (c *Client) disk(ctx context.Context, broker int32) (Disk, error) {
+	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, c.transport.Broker(broker))
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return Disk{}, err
+	}
+
+	disk := Disk{Logs: map[PartitionID]int64{}}
+	for _, dir := range resp.Dirs {
+		if dir.ErrorCode == 0 && dir.TotalBytes > 0 {
+			disk.Free = append(disk.Free, dir.UsableBytes)
+		}
+		for _, t := range dir.Topics {
+			for _, p := range t.Partitions {
+				if !p.IsFuture {
+					disk.Logs[PartitionID{Topic: t.Topic, Partition: p.Partition}] = p.Size
+				}
+			}
+		}
+	}
+	return disk, nil
 }
 
 // LogDirs returns the absolute paths of a broker's online log directories, on its own host.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +21,7 @@ const (
 	firstPause      = 10 * time.Millisecond // the first pause between polls; each later pause is twice as long
 	suspectAfter    = 5 * firstPause        // from this time on, check whether lagging followers have stopped
 	longestPause    = 250 * time.Millisecond
+	sizeTimeout     = 3 * time.Second // a slow disk must not hold up an election
 	inspectAttempts = 3
 )
 
@@ -467,25 +467,10 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 // had all expired then keeps its old end offset, and never fetches the new records below it. The logs look the same in
 // both cases, so Incomplete is set only if there is other evidence of a loss: a diverged replica or an open recovery.
 func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot, failovers Failovers) {
-	disks := sync.OnceValue(func() Disks { return in.Disks(ctx, s) })
-	startsLater := s.replicas(func(r replica) bool {
+	startsLater := in.withoutSizeLimited(ctx, failovers, s.replicas(func(r replica) bool {
 		reference := r.reference()
-		if reference == nil || r.Start.Value <= reference.Start.Value || !r.mayStartLate {
-			return false
-		}
-
-		truncatedAt := failovers.LostFrom(r.topic, r.partition.ID, NoEpoch)
-		skipsFailover := !r.trusted && reference.Start.Value <= truncatedAt && truncatedAt <= r.Start.Value
-		if skipsFailover || r.topic.neverExpires || r.topic.retentionBytes < 0 {
-			return true
-		}
-		// Retention by size never takes a log below the limit. Compaction can, and a truncation can by a little.
-		if r.topic.Compacted {
-			return false
-		}
-		return disks()[r.Broker].Logs[r.partitionID()] < r.topic.retentionBytes/2 // an unknown size explains no gap
-	})
-
+		return r.mayStartLate && reference != nil && r.Start.Value > reference.Start.Value
+	}))
 	if len(startsLater) == 0 {
 		return
 	}
@@ -507,6 +492,50 @@ func (in *inspection) findIncomplete(ctx context.Context, s *Snapshot, failovers
 			in.fail(r, err, describeTopics)
 		}
 	})
+}
+
+// withoutSizeLimited removes the replicas whose later start retention.bytes can explain. If the size of a log cannot be
+// read, the log counts as unreadable. Without a leader, it remains in the result instead, and so can still be elected.
+func (in *inspection) withoutSizeLimited(ctx context.Context, failovers Failovers, replicas []replica) []replica {
+	unlimited, limited := lo.FilterReject(replicas, func(r replica, _ int) bool {
+		return r.topic.neverExpires || r.topic.retentionBytes < 0
+	})
+	limited = lo.Filter(limited, func(r replica, _ int) bool { return r.minRetainedSize(failovers) > 0 })
+
+	ctx, cancel := context.WithTimeout(ctx, sizeTimeout)
+	defer cancel()
+	type answer struct {
+		Disk
+		err error
+	}
+	brokers := lo.Uniq(lo.Map(limited, func(r replica, _ int) int32 { return r.Broker }))
+	answers := AskEach(brokers, func(id int32) answer {
+		disk, err := in.disk(ctx, id)
+		return answer{disk, err}
+	})
+
+	return append(unlimited, lo.Filter(limited, func(r replica, _ int) bool {
+		got := answers[r.Broker]
+		if got.err != nil && r.partition.Leader != None {
+			in.fail(r, got.err, describeCluster)
+			return false
+		}
+		return got.Logs[r.partitionID()] < r.minRetainedSize(failovers)
+	})...)
+}
+
+// minRetainedSize returns the size in bytes below which retention.bytes does not explain why the log starts later than
+// its reference. Retention never takes a log below the limit. Compaction can, and a truncation can by a little. No
+// allowance is made for them if the gap includes the offset of a failover, because the replica may have skipped it.
+func (r replica) minRetainedSize(failovers Failovers) int64 {
+	truncatedAt := failovers.LostFrom(r.topic, r.partition.ID, NoEpoch)
+	switch {
+	case r.reference().Start.Value <= truncatedAt && truncatedAt <= r.Start.Value:
+		return r.topic.retentionBytes
+	case r.topic.Compacted:
+		return 0
+	}
+	return r.topic.retentionBytes / 2
 }
 
 // reference returns the log whose first records r should have, or nil if it cannot be read. That is the leader's log.

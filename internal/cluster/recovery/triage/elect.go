@@ -111,9 +111,9 @@ func CompareLogs(p health.Partition, a, b kafka.Log) int {
 		}
 		return 1
 	}
-	lateness := func(l kafka.Log) int {
+	lateness := func(l kafka.Log) int64 {
 		if l.StartsLate {
-			return 1
+			return l.Start.Value
 		}
 		return 0
 	}
