@@ -55,6 +55,26 @@ func TestRefusalSuggestsAStep(t *testing.T) {
 }
 
 // If an ACL hides __consumer_offsets, a failover must report the missing permission instead of skipping the topic.
+func TestSalvageDoesNotCloseTheRecoveryOfAHiddenTopic(t *testing.T) {
+	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
+		c.CreateTopic("payments", 1, twoObservers)
+		c.Pause(4, 5)
+		c.Write("payments", 3)
+		c.Kill(1, 2, 3)
+		c.Resume(4, 5)
+		c.run(exit.Done, failoverToObservers)
+		c.Start(1, 2, 3)
+		hidden := kafka.OnTopics([]string{kafka.Wildcard, "payments"}, kafka.OpDescribe)
+		c.Deny(fakekafka.Denial(hidden[0]), fakekafka.Denial(hidden[1]))
+
+		require.Equal(c.t, hidden[:1], c.advised(exit.Refused, "salvage orders").MissingPermissions)
+
+		c.Deny()
+		c.DeleteTopic("payments")
+		c.run(exit.Done, "salvage orders", "The recovery is finished")
+	})
+}
+
 func TestHiddenTopicsAreNotTakenForHealthy(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, oneObserver, func(c *incident) {
 		c.CreateTopic(fakekafka.OffsetsTopic, 1, []int32{3})

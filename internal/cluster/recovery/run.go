@@ -146,7 +146,7 @@ func (r *Run) NoticeExpiry() {
 // Approve shows the proposal, asks the operator for confirmation, and runs the plan's steps. It first adds the
 // permissions that every run needs to the plan.
 func (r *Run) Approve(ctx context.Context, proposal Event, plan operate.Plan) error {
-	plan.Needs = Permissions(ctx, r.Client, r.Snapshot, r.Options)
+	plan.Needs = append(plan.Needs, Permissions(ctx, r.Client, r.Snapshot, r.Options)...)
 	plan.Show = func() error {
 		r.Operator.Notify(Undo{Changes: r.State.TemporaryOverrides.Undo(r.Snapshot)})
 		r.Operator.Notify(proposal)

@@ -95,6 +95,12 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 // AddTopics lets the state refer to the topics of a later snapshot.
 func (st *Store) AddTopics(s *kafka.Snapshot) { st.topics.add(s) }
 
+// HasUnseenTopics reports whether the state refers to topics that are either deleted, or hidden from this principal.
+func (st *Store) HasUnseenTopics() bool {
+	isPlaceholder := func(name string) bool { return strings.HasPrefix(name, unseenPrefix) }
+	return slices.ContainsFunc(slices.Collect(maps.Keys(st.topics)), isPlaceholder)
+}
+
 // Save stores the state, and waits until the brokers report it. It returns [ErrTakenOver] if another run has saved the
 // state in the meantime.
 //
