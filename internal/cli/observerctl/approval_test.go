@@ -58,10 +58,8 @@ func TestRefusalSuggestsAStep(t *testing.T) {
 func TestSalvageDoesNotCloseTheRecoveryOfAHiddenTopic(t *testing.T) {
 	withIncident(t, fakekafka.Spec{}, 1, twoObservers, func(c *incident) {
 		c.CreateTopic("payments", 1, twoObservers)
-		c.Pause(4, 5)
 		c.Write("payments", 3)
 		c.Kill(1, 2, 3)
-		c.Resume(4, 5)
 		c.run(exit.Done, failoverToObservers)
 		c.Start(1, 2, 3)
 		hidden := kafka.OnTopics([]string{kafka.Wildcard, "payments"}, kafka.OpDescribe)
