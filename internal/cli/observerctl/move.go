@@ -167,19 +167,28 @@ func (o *moveOptions) printMoves(env *Env, s *kafka.Snapshot, moves []operate.Mo
 		return
 	}
 
-	size := func(m operate.Move) int64 { return disks[s.Partition(m.Topic, m.Partition).Leader].Logs[m.PartitionID] }
+	leaderLogs := func(m operate.Move) map[kafka.PartitionID]int64 {
+		return disks[s.Partition(m.Topic, m.Partition).Leader].Logs
+	}
+	size := func(m operate.Move) int64 { return leaderLogs(m)[m.PartitionID] }
+	hasSize := func(m operate.Move) bool { return lo.HasKey(leaderLogs(m), m.PartitionID) }
 	header := table.Row{"partition", "current", "target", "copy to", "size"}
 	_ = printRows(env, o.verbose, o.groupMoves(moves), header, func(g moveGroup) table.Row {
+		groupSize := "unknown"
+		if lo.EveryBy(g.moves, hasSize) {
+			groupSize = formatSize(lo.SumBy(g.moves, size))
+		}
 		return table.Row{
 			g.name,
 			g.shared(func(m operate.Move) []int32 { return m.From }),
 			g.shared(func(m operate.Move) []int32 { return m.To }),
 			g.shared(func(m operate.Move) []int32 { return m.Copies }),
-			formatSize(lo.SumBy(g.moves, size)),
+			groupSize,
 		}
 	})
 
-	if total := lo.SumBy(moves, func(m operate.Move) int64 { return size(m) * int64(len(m.Copies)) }); total > 0 {
+	total := lo.SumBy(moves, func(m operate.Move) int64 { return size(m) * int64(len(m.Copies)) })
+	if total > 0 && lo.EveryBy(moves, hasSize) {
 		fmt.Fprintf(env.Out, "\n%s to copy\n", formatSize(total))
 	}
 

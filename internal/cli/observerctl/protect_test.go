@@ -7,6 +7,7 @@ import (
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
@@ -61,6 +62,24 @@ func TestProtect(t *testing.T) {
 			assert.Equal(t, map[string]string{"observer.broker.ids": "4"}, c.settings())
 		})
 	}
+}
+
+func TestPlanDoesNotShowAnUnknownSizeAsZero(t *testing.T) {
+	withConsole(t, "a b c d", func(c console) {
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
+		c.Write("orders", 10)
+		c.interceptSizes(func() error { return kerr.KafkaStorageError })
+		assert.NotContains(t, c.run(exit.Done, "protect --all --observer 4 --dry-run", "orders-0"), "0 B")
+	})
+}
+
+func TestStatusDoesNotOfferAnotherLayoutForAPromotion(t *testing.T) {
+	withConsole(t, "a b c d", func(c console) {
+		c.CreateTopic("orders", 1, []int32{1, 2, 3})
+		c.run(exit.Done, "protect --all --observer 4")
+		c.run(exit.Done, "promote 4")
+		assert.NotContains(t, c.run(exit.Failed, "status", "observerctl demote 4"), "protect --replicas")
+	})
 }
 
 func TestProtectSpreadsManyPartitions(t *testing.T) {

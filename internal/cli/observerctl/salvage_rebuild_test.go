@@ -509,7 +509,7 @@ func TestRestartIsAllowedIfRetentionHasRemovedTheOffsetOfTheFailover(t *testing.
 }
 
 // interceptSizes calls answer for each DescribeLogDirs request. An error replaces the response.
-func (c *incident) interceptSizes(answer func() error) {
+func (c console) interceptSizes(answer func() error) {
 	c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 		if req.Key() == kmsg.DescribeLogDirs.Int16() {
 			return answer()

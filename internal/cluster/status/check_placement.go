@@ -239,10 +239,9 @@ func checkLayoutDrift(f *facts) *Finding {
 	if drift.Unmet != "" {
 		finding.Advice = undoPromotion(f, drift.Topics)
 		if len(finding.Advice) > 0 {
-			finding.explain("That is expected while an observer is promoted.")
-		} else {
-			finding.Advice = undoDemotion(f, drift.Topics)
+			return finding.explain("That is expected while an observer is promoted.")
 		}
+		finding.Advice = undoDemotion(f, drift.Topics)
 		return finding.explain("The layout cannot be restored: %s. 'protect --replicas N --count N' changes it.", drift.Unmet)
 	}
 
