@@ -75,7 +75,11 @@ func (l *stubLog) lookUp(timestamp int64) int64 {
 
 func (l *stubLog) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
 	l.requests.Add(1)
-	if key := kmsg.Key(req.Key()); key == kmsg.DescribeConfigs || key == kmsg.DescribeLogDirs {
+	if _, ok := req.(*kmsg.DescribeLogDirsRequest); ok {
+		<-ctx.Done() // as with a disk that hangs
+		return nil, ctx.Err()
+	}
+	if _, ok := req.(*kmsg.DescribeConfigsRequest); ok {
 		return nil, kerr.ClusterAuthorizationFailed // the result must not depend on the broker's state
 	}
 	if req, ok := req.(*kmsg.ListOffsetsRequest); ok {
@@ -209,6 +213,20 @@ func TestEveryPartitionIsComparedInBatches(t *testing.T) {
 		require.True(t, p.Log(1).Diverged, "partition %d", p.ID)
 	}
 	assert.Less(t, observer.requests.Load(), int32(30))
+}
+
+func TestLogOnADiskThatHangsIsUnreadable(t *testing.T) {
+	partition := Partition{Replicas: []int32{0, 1}, ISR: []int32{0}}
+	s := &Snapshot{
+		Brokers: []Broker{{ID: 0, Alive: true}, {ID: 1, Alive: true}},
+		Topics:  []Topic{{Name: "t", Partitions: []Partition{partition}, retentionBytes: 1000}},
+	}
+	logs := []*stubLog{{epochs: []int32{0, 0}}, {epochs: []int32{0, 0}, start: 1}}
+	in := inspection{Client: NewClient(stubBrokers{logs: logs})}
+
+	synctest.Test(t, func(t *testing.T) { in.readLogs(t.Context(), s) })
+
+	assert.NotEmpty(t, s.Partition("t", 0).Log(1).Problem)
 }
 
 func TestFollowerUnderConcurrentWrites(t *testing.T) {
