@@ -57,7 +57,7 @@
     **The requirement was relaxed afterwards.** For Kafka's defaults, a loss is now only a target. The trials with the
     recommended profile must still have one. The experiment was repeated for 0.1.0 because the failback had changed,
     and that run had a loss with each of its settings. The replaced run had also missed the CPU target at 150 ms, with
-    36 ms per MB against MirrorMaker's 54. The new run is too noisy to decide that target.
+    36 ms per MB against MirrorMaker's 54. The run that replaced it was too noisy to decide that target.
 
 - run: Transactions on a leader and an observer
   cause: Its producer never began, because the experiment's transaction timeout was above `transaction.max.timeout.ms`.
@@ -93,8 +93,8 @@
     every link.
   action: >-
     **The target was changed afterwards**, because a fixed limit also measures the machine. The observer is now compared
-    with an ordinary follower on the same link in the same run. The next run would also have met
-    the old target.
+    with an ordinary follower on the same link in the same run. The next run would also have met the old target. The run
+    of 2027-01-04 would have missed it at 50 ms and at 150 ms, with a p99 of 144 ms and of 472 ms.
 
 - run: The mutants of `hold-timeout` and `hold-fence`
   cause: >-
@@ -105,8 +105,26 @@
 - run: Throughput, before the last changes to the patch
   cause: >-
     The patch has changed since that run, which had 0.985 and 0.984 of the stock brokers' throughput, and under 2 % of
-    the samples in the patch. The new run is worse on both counts.
+    the samples in the patch. The run of 2027-01-02 was worse on both counts.
   action: >-
-    The new result is kept. Its share of samples overstates the patch's work, because an added method now wraps the
+    That run was not repeated. Its share of samples overstated the patch's work, because an added method wraps the
     follower's fetch, which stock brokers also perform. In three of the run's profiles, that fetch had 59 of the 73
-    samples that counted as the patch's, out of 515. The cause of the lower throughput has not been investigated.
+    samples that counted as the patch's, out of 515. The cause of the lower throughput was not investigated.
+
+- run: The latency of 2027-01-02, with the full profile
+  cause: >-
+    With a round trip of 5 ms, it **missed the target** of 1.03 times the latency without an observer. It measured 1.078
+    (1.053 to 1.103) with two near brokers, and 1.052 (1.033 to 1.071) with three.
+  action: >-
+    The experiment was repeated on 2027-01-04, because the patch had changed. It now uses the minimal profile, so it
+    does not show that the full profile meets the target. Both of its estimates at 5 ms are still above 1.03.
+
+- run: The comparison with MirrorMaker 2 of 2027-01-02
+  cause: >-
+    At 50 ms, it **missed the target** of half of MirrorMaker's CPU time, with 28 ms per MB against 45. The observer's
+    p99 lag was lower than MirrorMaker's at every distance, with 81 ms at 50 ms, and 231 ms at 150 ms.
+  action: >-
+    The experiment was repeated on 2027-01-04, because the patch had changed. That run does not meet the CPU target at
+    any distance either, and at 150 ms, each of its trials was above it. Its p99 lag is worse. The observer's three
+    trials had 157, 91 and 89 ms at 50 ms, against MirrorMaker's 88 to 90. At 150 ms, they had 500, 286 and 291 ms,
+    against 238 to 242.

@@ -94,15 +94,15 @@ func atMost(low, high, limit float64) Claim {
 	return Claim{Holds: high <= limit, Inconclusive: low <= limit && limit < high}
 }
 
-// Misses returns a sentence of Markdown for each claim that the data refutes.
-func (r Report) Misses() []string {
-	return slices.Concat(sentences("**Violated:**", r.Invariants, missed), sentences("**Missed:**", r.Targets, missed))
+// Unmet returns a sentence of Markdown for each claim that the data refutes or leaves open.
+func (r Report) Unmet() []string {
+	return slices.Concat(sentences("**Violated:**", r.Invariants, missed), sentences("**Missed:**", r.Targets, missed),
+		sentences("**Inconclusive:**", r.Targets, inconclusive))
 }
 
-// verdicts returns a sentence for every claim, beginning with the misses.
+// verdicts returns a sentence for every claim, beginning with the unmet ones.
 func (r Report) verdicts() []string {
-	return slices.Concat(r.Misses(), sentences("**Inconclusive:**", r.Targets, inconclusive),
-		sentences("Holds:", r.Invariants, met), sentences("Target met:", r.Targets, met))
+	return slices.Concat(r.Unmet(), sentences("Holds:", r.Invariants, met), sentences("Target met:", r.Targets, met))
 }
 
 func sentences(prefix string, claims []Claim, verdict string) []string {

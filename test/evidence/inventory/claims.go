@@ -46,7 +46,7 @@ var minimalClaims = []claim{
 		figure:   check.NoLoss,
 	},
 	{
-		text:     "An observer that is 30,000 records behind joins the ISR only after it has caught up",
+		text:     "An observer that is far behind joins the ISR only after it has caught up",
 		scenario: "S5",
 		figure:   "it is in the ISR only with everything",
 	},
@@ -61,7 +61,7 @@ var minimalClaims = []claim{
 		figure:   "every topic ends with its full replicas",
 	},
 	{
-		text:     "If all in-sync replicas are lost, an observer that is behind does not lead until an operator elects it",
+		text:     "If only an observer that is behind survives, there is no leader until an operator elects it",
 		scenario: "S4",
 		figure:   "no leader until an operator decides",
 	},

@@ -39,8 +39,9 @@ func (inv *Inventory) renderIndex() (string, error) {
 
 	page.Heading(2, "Missed targets and failed runs") // the changelog links here
 	page.List(inv.problems()...)
-	page.Textf("The experiments' pages also list the targets on which the data is inconclusive. %s explains every run "+
-		"that had to be repeated.", report.Link(replacedTitle, replacedPage))
+	page.Textf("A target is inconclusive if the measurement was too noisy to decide it. The throughput's page lists its "+
+		"own inconclusive targets. %s describes the earlier runs that failed or missed a target.",
+		report.Link(replacedTitle, replacedPage))
 	return page.String(), nil
 }
 
@@ -80,7 +81,7 @@ func (inv *Inventory) overview() *report.Table {
 	return table
 }
 
-// problems lists the missed targets and violated invariants of the experiments, and the suites and runs that did not
+// problems lists the unmet targets and violated invariants of the experiments, and the suites and runs that did not
 // pass.
 func (inv *Inventory) problems() []string {
 	var items []string
@@ -89,8 +90,8 @@ func (inv *Inventory) problems() []string {
 		if r.Staleness != evidence.Fresh {
 			title += " (an earlier run)"
 		}
-		for _, miss := range r.Report.Misses() {
-			items = append(items, fmt.Sprintf("%s. %s", title, miss))
+		for _, unmet := range r.Report.Unmet() {
+			items = append(items, fmt.Sprintf("%s. %s", title, unmet))
 		}
 	}
 	for _, s := range inv.Suites {

@@ -17,6 +17,7 @@ import (
 
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/bench/experiment"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/robustness/scenario"
@@ -59,6 +60,22 @@ func renderIndex(t *testing.T, runs ...Run) string {
 	page, err := (&Inventory{Runs: runs}).renderIndex()
 	require.NoError(t, err)
 	return page
+}
+
+// A noisier repetition can turn a missed target into an inconclusive one, which must not remove it from the index.
+func TestIndexListsEveryTargetThatIsNotMet(t *testing.T) {
+	targets := []experiment.Claim{
+		{Text: "target A", Holds: true},
+		{Text: "target B", Inconclusive: true},
+		{Text: "target C"},
+	}
+	inv := Inventory{Experiments: []experiment.Result{{Report: experiment.Report{Targets: targets}}}}
+	page, err := inv.renderIndex()
+	require.NoError(t, err)
+
+	for _, target := range targets {
+		assert.Equal(t, !target.Holds, strings.Contains(page, target.Text), target.Text)
+	}
 }
 
 func TestStalenessOfARun(t *testing.T) {
