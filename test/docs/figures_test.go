@@ -43,6 +43,7 @@ func figureGenerators(inv *inventory.Inventory) map[string]generator {
 func (f figures) measurements() map[string]generator {
 	return map[string]generator{
 		"latency-summary":     f.latencySummary,
+		"clients-source":      f.source("clients"),
 		"comparison-results":  f.results("comparison"),
 		"partition-results":   f.partitionResults,
 		"replication-results": f.results("replication"),
@@ -71,12 +72,21 @@ func (f figures) results(name string) generator {
 	}
 }
 
+// source says where an experiment is stored, and whether it is stale. It follows text that is based on the experiment.
+func (f figures) source(name string) generator {
+	return func(t *testing.T) string {
+		return strings.TrimSpace(fmt.Sprintf("The measurements are in `evidence/experiments/%s` in the repository. %s",
+			name, f.experiment(t, name).Staleness.Notice())) + "\n"
+	}
+}
+
 // latencySummary returns the only measurement in the README.
 func (f figures) latencySummary(t *testing.T) string {
 	r := f.experiment(t, "latency")
 	link := report.Link("This was measured", "evidence/experiments/latency/README.md")
-	return strings.TrimSpace(fmt.Sprintf("%s %s on one machine, with a simulated round trip. %s",
-		r.Report.Headline, link, r.Staleness.Notice())) + "\n"
+	return strings.TrimSpace(fmt.Sprintf(
+		"%s %s with the %s profile and one write at a time, on one machine with a simulated round trip. %s",
+		r.Report.Headline, link, r.Data.Profile, r.Staleness.Notice())) + "\n"
 }
 
 // partitionResults returns a table with the RPO and RTO of the scenarios that cut two sites apart.
