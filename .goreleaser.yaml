@@ -57,7 +57,6 @@ nfpms:
       - {dst: /usr/share/observer-patch/ci, type: dir, packager: rpm}
       - {dst: /usr/share/observer-patch/monitoring, type: dir, packager: rpm}
       - {dst: /usr/share/doc/observer-patch, type: dir, packager: rpm}
-      - {dst: /usr/share/doc/observer-patch/evidence, type: dir, packager: rpm}
       # The shells may not be installed.
       - {dst: /usr/share/bash-completion, type: dir, packager: rpm}
       - {dst: /usr/share/bash-completion/completions, type: dir, packager: rpm}
@@ -83,7 +82,7 @@ nfpms:
       - {src: CHANGELOG.md, dst: /usr/share/doc/observer-patch/}
       - {src: README.md, dst: /usr/share/doc/observer-patch/}
       - {src: SECURITY.md, dst: /usr/share/doc/observer-patch/}
-      - {src: evidence/README.md, dst: /usr/share/doc/observer-patch/evidence/} # the changelog's known limits
+      - {src: evidence, dst: /usr/share/doc/observer-patch/evidence, type: tree} # the README links to these pages
       - {src: docs, dst: /usr/share/doc/observer-patch/docs, type: tree} # the alerts link to these pages
       - {src: LICENSE, dst: /usr/share/doc/observer-patch/copyright}
       - {src: NOTICE, dst: /usr/share/doc/observer-patch/}
