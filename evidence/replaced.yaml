@@ -127,4 +127,6 @@
     The experiment was repeated on 2027-01-04, because the patch had changed. That run does not meet the CPU target at
     any distance either, and at 150 ms, each of its trials was above it. Its p99 lag is worse. The observer's three
     trials had 157, 91 and 89 ms at 50 ms, against MirrorMaker's 88 to 90. At 150 ms, they had 500, 286 and 291 ms,
-    against 238 to 242.
+    against 238 to 242. The cause is not known, and that run is kept. In short trials by hand on the same machine, both
+    the earlier and the present patch had 80 to 85 ms, and 229 to 234 ms. With another TCP congestion control, the
+    present one had up to 521 ms.

@@ -81,19 +81,10 @@ func (inv *Inventory) overview() *report.Table {
 	return table
 }
 
-// problems lists the unmet targets and violated invariants of the experiments, and the suites and runs that did not
-// pass.
+// problems lists the suites and runs that did not pass, and then the violated invariants and unmet targets of the
+// experiments.
 func (inv *Inventory) problems() []string {
 	var items []string
-	for _, r := range inv.Experiments {
-		title := experimentLink(r)
-		if r.Staleness != evidence.Fresh {
-			title += " (an earlier run)"
-		}
-		for _, unmet := range r.Report.Unmet() {
-			items = append(items, fmt.Sprintf("%s. %s", title, unmet))
-		}
-	}
 	for _, s := range inv.Suites {
 		if problems := s.Problems(); len(problems) > 0 {
 			items = append(items, fmt.Sprintf("%s: %s.", report.Link(s.Title(), s.page()), textutil.JoinFirst(problems)))
@@ -102,6 +93,15 @@ func (inv *Inventory) problems() []string {
 	for _, r := range inv.Runs {
 		if !r.passed() {
 			items = append(items, fmt.Sprintf("%s. **Verdict: %s.** %s.", r.title(), r.Outcome.Verdict, r.Outcome.Reason()))
+		}
+	}
+	for _, r := range inv.Experiments {
+		title := experimentLink(r)
+		if r.Staleness != evidence.Fresh {
+			title += " (an earlier run)"
+		}
+		for _, unmet := range r.Report.Unmet() {
+			items = append(items, fmt.Sprintf("%s. %s", title, unmet))
 		}
 	}
 	return items
