@@ -133,8 +133,8 @@ observer list. A producer sends 1,000-byte records with acks=all to three of a t
 one record each, and are part of every replica fetch. The throughput comes from the median duration of a burst of 200
 records, and the latency is the median duration of a single write. The tested jars run in three roles:
 
-- **leader** and **follower**: four brokers each lead one topic and follow another. The other replica of all eight
-  topics is the same stock broker. No observer hosts them.
+- **follower** and **leader**: four brokers each follow one topic, and are then elected as its leader. The other replica
+  of all four topics is the same stock broker. No observer hosts them.
 - **leader-with-observer**: two brokers each lead a topic with four replicas, and share three stock followers. One of
   these is listed as an observer, so it is in the ISR only under a stock leader.
 

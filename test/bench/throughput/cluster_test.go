@@ -23,19 +23,22 @@ type layout struct {
 	name string
 	// share is the layout's part of the total duration.
 	share float64
-	// measured are the brokers that are compared. In each series, half of them get the tested jars. The brokers with
-	// lower ids are stock brokers that keep running, so that they add no variance between launches.
+	// measured are the brokers that are compared. In each series, half of them get the tested jars.
 	measured []int32
+	// partners are stock brokers that keep running, so that they add no variance between launches. Each measured broker
+	// has one topic, whose other replicas are on these brokers.
+	partners []int32
 	// observer is the only broker on the observer list, which stock brokers ignore. It need not exist.
 	observer int32
-	// warmUp is the time in which the restarted brokers compile their code. Its samples are discarded.
-	warmUp time.Duration
+	// phases are in the order of a restart: a broker returns as a follower, and is then elected.
 	phases []phase
 }
 
 // phase is the part of a series that measures one role.
 type phase struct {
-	role     evidence.ThroughputRole
+	role evidence.ThroughputRole
+	// warmUp is the time in which the restarted brokers compile the role's code. Its samples are discarded.
+	warmUp   time.Duration
 	duration time.Duration
 }
 
@@ -43,48 +46,27 @@ type phase struct {
 // have so many replicas that its restarts would take most of the time.
 var layouts = []layout{
 	{
-		name: "two replicas", share: 0.8, measured: []int32{2, 3, 4, 5}, observer: 99,
-		warmUp: 15 * time.Second,
-		phases: []phase{{evidence.AsFollower, 8 * time.Second}, {evidence.AsLeader, 18 * time.Second}},
+		name: "two replicas", share: 0.8, measured: []int32{2, 3, 4, 5}, partners: []int32{controller}, observer: 99,
+		phases: []phase{
+			{evidence.AsFollower, 6 * time.Second, 8 * time.Second},
+			{evidence.AsLeader, 10 * time.Second, 16 * time.Second},
+		},
 	},
 	{
-		name: "four replicas", share: 0.2, measured: []int32{4, 5}, observer: 3,
-		warmUp: 12 * time.Second,
-		phases: []phase{{evidence.WithObserver, 10 * time.Second}},
+		name: "four replicas", share: 0.2, measured: []int32{4, 5}, partners: []int32{controller, 2, 3}, observer: 3,
+		phases: []phase{{evidence.WithObserver, 10 * time.Second, 10 * time.Second}},
 	},
 }
 
-// partner is the id of the stock broker that hosts a replica of every partition. It is also the controller.
-const partner = 1
+const (
+	controller = 1
+	partitions = 1000
+)
 
-// topic has 1,000 partitions with the same replicas. One of them is on a measured broker, in the given role.
-type topic struct {
-	role   evidence.ThroughputRole
-	broker int32
-}
+func topicOf(broker int32) string { return fmt.Sprint("broker-", broker) }
 
-const partitions = 1000
-
-func (t topic) name() string { return fmt.Sprint(t.role, "-", t.broker) }
-
-// replicas returns the assignment, whose first broker leads. No two topics share a replica fetcher.
-func (t topic) replicas() []int32 {
-	return map[evidence.ThroughputRole][]int32{
-		evidence.AsLeader:     {t.broker, partner},
-		evidence.AsFollower:   {partner, t.broker},
-		evidence.WithObserver: {t.broker, partner, 2, 3},
-	}[t.role]
-}
-
-// topics returns a topic for each phase and measured broker.
-func (l layout) topics() (topics []topic) {
-	for _, p := range l.phases {
-		for _, broker := range l.measured {
-			topics = append(topics, topic{p.role, broker})
-		}
-	}
-	return topics
-}
+// replicas returns the assignment of each partition of a measured broker's topic. No two topics share a fetcher.
+func (l layout) replicas(broker int32) []int32 { return append([]int32{broker}, l.partners...) }
 
 type cluster struct {
 	framework.Fixture
@@ -103,6 +85,7 @@ func start(t *testing.T, l layout, tested []string) cluster {
 		Classpath: framework.Stock(t, framework.Version).Stock,
 		Jars:      map[string][]string{testedJars: tested},
 		Properties: map[string]string{
+			"auto.leader.rebalance.enable": "false",
 			// The fetches of the topics that are waiting for their turn would disturb the others.
 			"replica.fetch.wait.max.ms": "2000",
 			// Each completed fetch stays on the heap until a purge, so a broker's speed would vary in long cycles.
@@ -122,18 +105,17 @@ func start(t *testing.T, l layout, tested []string) cluster {
 
 	producer := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	defer producer.Close()
-	for _, topic := range c.topics() {
-		c.CreatePartitions(topic.name(), slices.Repeat([][]int32{topic.replicas()}, partitions))
+	for _, broker := range c.measured {
+		c.CreatePartitions(topicOf(broker), slices.Repeat([][]int32{c.replicas(broker)}, partitions))
 		records := lo.Times(partitions, func(i int) *kgo.Record {
-			return &kgo.Record{Topic: topic.name(), Partition: int32(i)}
+			return &kgo.Record{Topic: topicOf(broker), Partition: int32(i)}
 		})
 		require.NoError(t, producer.ProduceSync(t.Context(), records...).FirstErr())
 	}
 	return c
 }
 
-// restart restarts the measured brokers on their data, and waits until every topic has its leader and its ISR again.
-// The given ones get the tested jars.
+// restart restarts the measured brokers on their data. The given ones get the tested jars.
 func (c cluster) restart(tested []int32) {
 	var stops sync.WaitGroup
 	for _, id := range c.measured {
@@ -148,29 +130,34 @@ func (c cluster) restart(tested []int32) {
 		require.NoError(c, c.Cluster.SetClasspath(id, classpath))
 	}
 	c.Restart(c.measured...)
+}
 
-	c.Await("all topics have their leaders and ISRs", func(t *assert.CollectT) {
-		var misplaced kadm.TopicsSet
-		wrongISRs := 0
-		for _, topic := range c.topics() {
-			isr := topic.replicas()
-			if slices.Contains(tested, topic.broker) && *jars != framework.StockJars {
+// assume waits until the measured brokers have a role in all of their partitions, and every ISR is complete.
+func (c cluster) assume(role evidence.ThroughputRole, tested []int32) {
+	c.Await("the measured brokers have the role "+string(role), func(t *assert.CollectT) {
+		var electable kadm.TopicsSet
+		unsettled := 0
+		for _, broker := range c.measured {
+			leader, isr := broker, c.replicas(broker)
+			if role == evidence.AsFollower {
+				leader = controller
+			}
+			if slices.Contains(tested, broker) && *jars != framework.StockJars {
 				isr = lo.Without(isr, c.observer)
 			}
-			for _, p := range c.Describe(t, partner, topic.name()).Partitions {
-				if p.Leader != isr[0] && slices.Contains(p.ISR, isr[0]) {
-					misplaced.Add(topic.name(), p.Partition)
+			for _, p := range c.Describe(t, controller, topicOf(broker)).Partitions {
+				if p.Leader != leader && slices.Contains(p.ISR, leader) {
+					electable.Add(topicOf(broker), p.Partition)
 				}
-				if len(p.ISR) != len(isr) || len(lo.Without(isr, p.ISR...)) > 0 {
-					wrongISRs++
+				if p.Leader != leader || len(p.ISR) != len(isr) || !lo.Every(p.ISR, isr) {
+					unsettled++
 				}
 			}
 		}
-		if len(misplaced) > 0 {
-			_, err := c.Admin.ElectLeaders(c.Context(), kadm.ElectPreferredReplica, misplaced)
+		if len(electable) > 0 {
+			_, err := c.Admin.ElectLeaders(c.Context(), kadm.ElectPreferredReplica, electable)
 			require.NoError(t, err)
 		}
-		require.Zero(t, len(misplaced))
-		require.Zero(t, wrongISRs)
+		require.Zero(t, unsettled)
 	})
 }

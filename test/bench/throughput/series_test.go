@@ -40,22 +40,23 @@ func (c cluster) measureSeries() series {
 	c.restart(brokers[:half])
 	c.Logf("restarted in %v, with the tested jars on %v", time.Since(began).Round(time.Second), brokers[:half])
 
-	producers := lo.Map(c.phases, func(p phase, _ int) []*kgo.Client {
-		return lo.Map(brokers, func(broker int32, _ int) *kgo.Client { return c.producer(topic{p.role, broker}) })
-	})
-	c.takeTurns(slices.Concat(producers...), c.warmUp)
-
 	result := series{}
-	for i, p := range c.phases {
-		speeds := c.takeTurns(producers[i], p.duration)
+	for _, p := range c.phases {
+		began = time.Now()
+		c.assume(p.role, brokers[:half])
+		c.Logf("assumed the role in %v", time.Since(began).Round(time.Second))
+
+		producers := lo.Map(brokers, func(broker int32, _ int) *kgo.Client { return c.producer(topicOf(broker)) })
+		c.takeTurns(producers, p.warmUp)
+		speeds := c.takeTurns(producers, p.duration)
 		result[p.role] = sides{tested: mean(speeds[:half]), stock: mean(speeds[half:])}
-		c.Logf("%s: %.4v", p.role, speeds)
+		c.Logf("%s on %v: %.4v", p.role, brokers, speeds)
 	}
 	return result
 }
 
-func (c cluster) producer(t topic) *kgo.Client {
-	return c.Client(kgo.DefaultProduceTopic(t.name()), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+func (c cluster) producer(topic string) *kgo.Client {
+	return c.Client(kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(batchBytes), kgo.ProducerBatchCompression(kgo.NoCompression()))
 }
 
