@@ -54,7 +54,7 @@ import scala.Option;
 @OutputTimeUnit(TimeUnit.NANOSECONDS)
 // What escape analysis removes differs between launches by more than the patch could add, so count every allocation.
 @Fork(value = 1, jvmArgs = {"-XX:+UseG1GC", "-XX:-DoEscapeAnalysis"})
-@Warmup(iterations = 4, time = 1)
+@Warmup(iterations = 15, time = 1)
 @Measurement(iterations = 5, time = 200, timeUnit = TimeUnit.MILLISECONDS)
 public class IdleFetch {
     private static final String PACKAGE = "org.apache.kafka.metadata.observer.";
