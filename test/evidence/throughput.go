@@ -46,7 +46,7 @@ const (
 	WithObserver ThroughputRole = "leader-with-observer"
 )
 
-// ThroughputResult compares the speed of the tested jars with that of stock jars, in one role.
+// ThroughputResult is the throughput and latency measured for one [ThroughputRole], as ratios to stock brokers.
 type ThroughputResult struct {
 	Role ThroughputRole `json:"role"`
 	// Series is how often the brokers were restarted. Each series yields one value of each ratio.

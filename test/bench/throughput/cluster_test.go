@@ -30,7 +30,7 @@ type layout struct {
 	partners []int32
 	// observer is the only broker on the observer list, which stock brokers ignore. It need not exist.
 	observer int32
-	// phases are in the order of a restart: a broker returns as a follower, and is then elected.
+	// phases run in order. The follower comes first, because a restarted broker follows until it is elected.
 	phases []phase
 }
 
@@ -132,8 +132,8 @@ func (c cluster) restart(tested []int32) {
 	c.Restart(c.measured...)
 }
 
-// assume waits until the measured brokers have a role in all of their partitions, and every ISR is complete.
-func (c cluster) assume(role evidence.ThroughputRole, tested []int32) {
+// awaitRole elects the leaders that the role requires, and waits until every partition has the expected leader and ISR.
+func (c cluster) awaitRole(role evidence.ThroughputRole, tested []int32) {
 	c.Await("the measured brokers have the role "+string(role), func(t *assert.CollectT) {
 		var electable kadm.TopicsSet
 		unsettled := 0

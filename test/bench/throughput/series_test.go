@@ -43,8 +43,8 @@ func (c cluster) measureSeries() series {
 	result := series{}
 	for _, p := range c.phases {
 		began = time.Now()
-		c.assume(p.role, brokers[:half])
-		c.Logf("assumed the role in %v", time.Since(began).Round(time.Second))
+		c.awaitRole(p.role, brokers[:half])
+		c.Logf("the leaders and ISRs settled in %v", time.Since(began).Round(time.Second))
 
 		producers := lo.Map(brokers, func(broker int32, _ int) *kgo.Client { return c.producer(topicOf(broker)) })
 		c.takeTurns(producers, p.warmUp)
