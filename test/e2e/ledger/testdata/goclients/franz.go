@@ -8,9 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// franzClient shortens the dial timeout of 10 s. Behind a silent link, franz-go waits for it many times in a row before
+// it asks a surviving broker for metadata.
+func (a application) franzClient(options ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(options, kgo.SeedBrokers(a.brokers...), kgo.DialTimeout(2*time.Second))...)
+}
+
 func (a application) franzTransfer() error {
 	ctx := context.Background()
-	client, err := kgo.NewClient(kgo.SeedBrokers(a.brokers...), kgo.TransactionalID(a.name))
+	client, err := a.franzClient(kgo.TransactionalID(a.name))
 	if err != nil {
 		return err
 	}
@@ -35,8 +41,8 @@ func (a application) franzTransfer() error {
 }
 
 func (a application) franzConsume() error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(a.brokers...), kgo.ConsumerGroup(a.name),
-		kgo.ConsumeTopics(allTopics...), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	client, err := a.franzClient(kgo.ConsumerGroup(a.name), kgo.ConsumeTopics(allTopics...),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
 		return err
 	}
