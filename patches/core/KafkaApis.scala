@@ -28,7 +28,8 @@ reportLineages(fetchRequest, response)
 case _ if ObserverIsolation.isPossible &&
   replicaManager.observerIsolation.disconnects(request.context, request.body()) =>
   requestChannel.closeConnection(request, java.util.Collections.emptyMap())
-case _ if ObserverIsolation.isPossible && replicaManager.observerIsolation.hidesCoordinator(request.context) =>
+case _ if ObserverIsolation.isPossible &&
+  replicaManager.observerIsolation.hidesCoordinator(request.context, request.body()) =>
   requestHelper.sendErrorResponseMaybeThrottle(request, Errors.COORDINATOR_NOT_AVAILABLE.exception)
 // endregion
 

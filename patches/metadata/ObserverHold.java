@@ -6,10 +6,6 @@ import org.apache.kafka.common.message.OffsetFetchRequestData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AbstractRequest;
-import org.apache.kafka.common.requests.AddOffsetsToTxnRequest;
-import org.apache.kafka.common.requests.AddPartitionsToTxnRequest;
-import org.apache.kafka.common.requests.EndTxnRequest;
-import org.apache.kafka.common.requests.InitProducerIdRequest;
 import org.apache.kafka.common.requests.OffsetFetchRequest;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestContext;
@@ -149,7 +145,7 @@ public final class ObserverHold {
             return Errors.NONE;
         }
 
-        String id = transactionalIdOf(request);
+        String id = ObserverIsolation.transactionalIdOf(request);
         if (id != null && !id.isEmpty() && hold.hasTransactionalId(id, transactionPartition.applyAsInt(id))) {
             return request instanceof ProduceRequest ? Errors.NOT_ENOUGH_REPLICAS : Errors.COORDINATOR_LOAD_IN_PROGRESS;
         }
@@ -184,26 +180,6 @@ public final class ObserverHold {
     public static short epochToFence(String id, int partition, short epoch) {
         // Kafka 4.0.0 increments the epoch twice when it aborts a transaction, so a higher one would overflow.
         return current.hasTransactionalId(id, partition) ? (short) Math.max(epoch, Short.MAX_VALUE - 2) : epoch;
-    }
-
-    /** Returns null for other requests, and for a producer without transactions. */
-    private static String transactionalIdOf(AbstractRequest request) {
-        switch (request.apiKey()) {
-            case PRODUCE:
-                return ((ProduceRequest) request).transactionalId();
-            case INIT_PRODUCER_ID:
-                return ((InitProducerIdRequest) request).data().transactionalId();
-            case ADD_PARTITIONS_TO_TXN: // empty in a broker's request
-                return ((AddPartitionsToTxnRequest) request).data().v3AndBelowTransactionalId();
-            case ADD_OFFSETS_TO_TXN:
-                return ((AddOffsetsToTxnRequest) request).data().transactionalId();
-            case TXN_OFFSET_COMMIT:
-                return (String) field(request, "transactionalId");
-            case END_TXN:
-                return ((EndTxnRequest) request).data().transactionalId();
-            default:
-                return null;
-        }
     }
 
     /** Lets the requests of existing members pass, because the answers tell a member that it has been removed. */

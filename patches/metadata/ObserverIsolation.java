@@ -5,10 +5,15 @@ import org.apache.kafka.common.errors.NotLeaderOrFollowerException;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AbstractRequest;
+import org.apache.kafka.common.requests.AddOffsetsToTxnRequest;
+import org.apache.kafka.common.requests.AddPartitionsToTxnRequest;
+import org.apache.kafka.common.requests.EndTxnRequest;
+import org.apache.kafka.common.requests.InitProducerIdRequest;
 import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.requests.MetadataResponse;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.common.requests.RequestContext;
+import org.apache.kafka.common.requests.TxnOffsetCommitRequest;
 import org.apache.kafka.metadata.observer.ObserverSettings.Setting;
 
 import java.util.Arrays;
@@ -72,10 +77,14 @@ public final class ObserverIsolation {
         return false;
     }
 
-    /** Whether to answer a request with COORDINATOR_NOT_AVAILABLE. */
-    public boolean hidesCoordinator(RequestContext context) {
-        return mayTurnAway(context) && COORDINATOR_APIS.contains(context.header.apiKey().name()) &&
-            isIsolatedFor(OFFSETS_TOPIC);
+    /**
+     * Whether to answer a request with COORDINATOR_NOT_AVAILABLE. A transaction coordinator that cannot write its
+     * markers would otherwise answer CONCURRENT_TRANSACTIONS, and the producer would not look for another one.
+     */
+    public boolean hidesCoordinator(RequestContext context, AbstractRequest request) {
+        if (!mayTurnAway(context) || request instanceof ProduceRequest) return false;
+        if (transactionalIdOf(request) != null) return isIsolatedFor(TRANSACTIONS_TOPIC);
+        return COORDINATOR_APIS.contains(request.apiKey().name()) && isIsolatedFor(OFFSETS_TOPIC);
     }
 
     /**
@@ -109,6 +118,26 @@ public final class ObserverIsolation {
     /** The software name is not available while a fetch is served, so observerctl also sends it as its rack. */
     public static boolean isObserverctl(String clientId, String rack) {
         return OBSERVERCTL.equals(clientId) || OBSERVERCTL.equals(rack);
+    }
+
+    /** Returns null for other requests, and for a producer without transactions. */
+    static String transactionalIdOf(AbstractRequest request) {
+        switch (request.apiKey()) {
+            case PRODUCE:
+                return ((ProduceRequest) request).transactionalId();
+            case INIT_PRODUCER_ID:
+                return ((InitProducerIdRequest) request).data().transactionalId();
+            case ADD_PARTITIONS_TO_TXN: // empty in a broker's request
+                return ((AddPartitionsToTxnRequest) request).data().v3AndBelowTransactionalId();
+            case ADD_OFFSETS_TO_TXN:
+                return ((AddOffsetsToTxnRequest) request).data().transactionalId();
+            case TXN_OFFSET_COMMIT:
+                return ((TxnOffsetCommitRequest) request).data().transactionalId();
+            case END_TXN:
+                return ((EndTxnRequest) request).data().transactionalId();
+            default:
+                return null;
+        }
     }
 
     private boolean mayTurnAway(RequestContext context) {

@@ -303,6 +303,12 @@ var mutants = map[build][]mutant{
 			from: "NOT_LEADER_OR_FOLLOWER",
 			to:   "NOT_ENOUGH_REPLICAS",
 		},
+		{
+			hook: "isolation",
+			test: "IsolationTest#aTransactionalProducerIsSentToAnotherCoordinator",
+			from: "COORDINATOR_NOT_AVAILABLE",
+			to:   "CONCURRENT_TRANSACTIONS",
+		},
 		{hook: "isolation-metadata", test: "IsolationTest#anIsolatedBrokerNamesNoLeaderOfATopicWithALease"},
 		{hook: "isolation-read", test: "IsolationTest#consumersLeaveButFollowersMayStillFetch"},
 		{hook: "hold", test: "HoldTest#aHeldProducerCannotCommit"},

@@ -15,7 +15,11 @@ import kafka.network.RequestChannel;
 import kafka.server.ReplicaManager;
 
 import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.message.AddOffsetsToTxnRequestData;
+import org.apache.kafka.common.message.AddPartitionsToTxnRequestData;
+import org.apache.kafka.common.message.EndTxnRequestData;
 import org.apache.kafka.common.message.FindCoordinatorRequestData;
+import org.apache.kafka.common.message.InitProducerIdRequestData;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponsePartition;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
 import org.apache.kafka.common.message.ProduceRequestData;
@@ -23,9 +27,13 @@ import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.AbstractResponse;
+import org.apache.kafka.common.requests.AddOffsetsToTxnRequest;
+import org.apache.kafka.common.requests.AddPartitionsToTxnRequest;
+import org.apache.kafka.common.requests.EndTxnRequest;
 import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.common.requests.FetchResponse;
 import org.apache.kafka.common.requests.FindCoordinatorRequest;
+import org.apache.kafka.common.requests.InitProducerIdRequest;
 import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.apache.kafka.metadata.LeaderRecoveryState;
@@ -37,6 +45,7 @@ import org.junit.jupiter.api.Test;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.mockito.ArgumentMatchers.any;
 import static org.mockito.ArgumentMatchers.anyBoolean;
@@ -120,6 +129,35 @@ public class IsolationTest extends RequestFixture {
             RequestChannel channel = handle(replicas, "application", new ProduceRequest(data, (short) 9));
             var response = (AbstractResponse) call(channel, "sendResponse").get();
             assertEquals(Set.of(Errors.NOT_LEADER_OR_FOLLOWER), response.errorCounts().keySet());
+        });
+    }
+
+    private static AbstractRequest initProducerId(String transactionalId) {
+        var data = new InitProducerIdRequestData().setTransactionalId(transactionalId).setTransactionTimeoutMs(1);
+        return new InitProducerIdRequest.Builder(data).build();
+    }
+
+    private Optional<Set<Errors>> errorsFor(ReplicaManager replicas, AbstractRequest request) {
+        return call(handle(replicas, "application", request), "sendResponse")
+            .map(response -> ((AbstractResponse) response).errorCounts().keySet());
+    }
+
+    @Test
+    public void aTransactionalProducerIsSentToAnotherCoordinator() {
+        var partitions = new AddPartitionsToTxnRequestData().setV3AndBelowTransactionalId("payments");
+        partitions.v3AndBelowTopics().add(
+            new AddPartitionsToTxnRequestData.AddPartitionsToTxnTopic().setName("t").setPartitions(List.of(0)));
+        List<AbstractRequest> requests = List.of(
+            initProducerId("payments"),
+            new AddPartitionsToTxnRequest(partitions, (short) 3),
+            new AddOffsetsToTxnRequest(new AddOffsetsToTxnRequestData().setTransactionalId("payments"), (short) 3),
+            new EndTxnRequest.Builder(new EndTxnRequestData().setTransactionalId("payments"), true).build());
+        var unavailable = Optional.of(Set.of(Errors.COORDINATOR_NOT_AVAILABLE));
+        withReplicaManager(replicas -> {
+            for (AbstractRequest request : requests) {
+                assertEquals(unavailable, errorsFor(replicas, request), request.apiKey().name);
+            }
+            assertNotEquals(unavailable, errorsFor(replicas, initProducerId(null)), "an idempotent producer");
         });
     }
 
