@@ -146,22 +146,32 @@ figures are relative to the other half, with their 95%% confidence intervals ove
 on both sides. The targets are at least %.2f for the throughput, and at most %.2f for the latency. A result is
 inconclusive if one of its intervals includes a target's bound.`
 
-func (t Throughput) describe(page *report.Page) {
-	page.Textf(throughputMethod, minThroughput, maxLatency)
+// Table returns the results for the given roles, as ratios to stock brokers.
+func (t Throughput) Table(roles ...ThroughputRole) *report.Table {
 	table := report.NewTable("jars", "role", "series", "throughput", "latency", "targets")
-	var conditions []string
 	for _, run := range t.Runs {
 		for _, r := range run.Results {
+			if !slices.Contains(roles, r.Role) {
+				continue
+			}
 			verdict := r.Verdict()
 			if run.isControl() {
 				verdict = "control"
 			}
 			table.Row(run.jars(), r.Role, r.Series, r.Throughput, r.Latency, verdict)
 		}
+	}
+	return table
+}
+
+func (t Throughput) describe(page *report.Page) {
+	page.Textf(throughputMethod, minThroughput, maxLatency)
+	page.Table(t.Table(AsFollower, AsLeader, WithObserver))
+	var conditions []string
+	for _, run := range t.Runs {
 		conditions = append(conditions, fmt.Sprintf("%s: on %s (commit %s), with Kafka %s, %d CPUs and the JVM flags `%s`",
 			run.jars(), run.Date, run.Commit, run.Patch.Release, run.CPUs, strings.Join(run.JVMFlags, " ")))
 	}
-	page.Table(table)
 	page.Textf("Also see the %s. These were measured:", report.Link("earlier runs", "replaced.md"))
 	page.List(conditions...)
 }
