@@ -8,6 +8,8 @@ import org.apache.kafka.common.requests.AbstractRequest;
 import org.apache.kafka.common.requests.AddOffsetsToTxnRequest;
 import org.apache.kafka.common.requests.AddPartitionsToTxnRequest;
 import org.apache.kafka.common.requests.EndTxnRequest;
+import org.apache.kafka.common.requests.FindCoordinatorRequest;
+import org.apache.kafka.common.requests.FindCoordinatorRequest.CoordinatorType;
 import org.apache.kafka.common.requests.InitProducerIdRequest;
 import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.requests.MetadataResponse;
@@ -84,7 +86,7 @@ public final class ObserverIsolation {
     public boolean hidesCoordinator(RequestContext context, AbstractRequest request) {
         if (!mayTurnAway(context) || request instanceof ProduceRequest) return false;
         if (transactionalIdOf(request) != null) return isIsolatedFor(TRANSACTIONS_TOPIC);
-        return COORDINATOR_APIS.contains(request.apiKey().name()) && isIsolatedFor(OFFSETS_TOPIC);
+        return COORDINATOR_APIS.contains(request.apiKey().name()) && isIsolatedFor(coordinatorTopicOf(request));
     }
 
     /**
@@ -151,13 +153,21 @@ public final class ObserverIsolation {
 
     /** Returns the topics whose leaders the response to this request would reveal. */
     private static Collection<String> topicsOf(AbstractRequest request) {
-        if (COORDINATOR_APIS.contains(request.apiKey().name())) return Collections.singleton(OFFSETS_TOPIC);
+        if (COORDINATOR_APIS.contains(request.apiKey().name())) {
+            return Collections.singleton(coordinatorTopicOf(request));
+        }
         if (!(request instanceof MetadataRequest)) return Collections.emptySet();
 
         MetadataRequest metadata = (MetadataRequest) request;
         boolean mayBeAny = metadata.isAllTopics() ||
             metadata.topics().stream().anyMatch(name -> name == null || name.isEmpty());
         return mayBeAny ? ObserverConfig.current().scopes() : metadata.topics();
+    }
+
+    private static String coordinatorTopicOf(AbstractRequest request) {
+        boolean isForTransactions = request instanceof FindCoordinatorRequest &&
+            ((FindCoordinatorRequest) request).data().keyType() == CoordinatorType.TRANSACTION.id();
+        return isForTransactions ? TRANSACTIONS_TOPIC : OFFSETS_TOPIC;
     }
 
     private synchronized boolean isIsolated(long nowMs) {

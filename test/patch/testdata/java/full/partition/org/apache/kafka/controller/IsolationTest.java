@@ -23,6 +23,7 @@ import org.apache.kafka.common.message.InitProducerIdRequestData;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponsePartition;
 import org.apache.kafka.common.message.MetadataResponseData.MetadataResponseTopic;
 import org.apache.kafka.common.message.ProduceRequestData;
+import org.apache.kafka.common.message.TxnOffsetCommitRequestData;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.requests.AbstractRequest;
@@ -33,9 +34,11 @@ import org.apache.kafka.common.requests.EndTxnRequest;
 import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.common.requests.FetchResponse;
 import org.apache.kafka.common.requests.FindCoordinatorRequest;
+import org.apache.kafka.common.requests.FindCoordinatorRequest.CoordinatorType;
 import org.apache.kafka.common.requests.InitProducerIdRequest;
 import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.requests.ProduceRequest;
+import org.apache.kafka.common.requests.TxnOffsetCommitRequest;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverGossip;
 import org.apache.kafka.server.authorizer.AuthorizationResult;
@@ -71,6 +74,10 @@ public class IsolationTest extends RequestFixture {
 
     private static MetadataRequest.Builder metadata(String... topics) {
         return new MetadataRequest.Builder(List.of(topics), false);
+    }
+
+    private static FindCoordinatorRequest.Builder findCoordinator(CoordinatorType type) {
+        return new FindCoordinatorRequest.Builder(new FindCoordinatorRequestData().setKeyType(type.id()));
     }
 
     /** The fetch of a follower, or of a consumer for -1. Version 12 still has topic names. */
@@ -112,7 +119,7 @@ public class IsolationTest extends RequestFixture {
         withReplicaManager(replicas -> {
             assertTrue(closes(replicas, "application", metadata("exempt", partition().topic())));
             assertTrue(closes(replicas, "application", MetadataRequest.Builder.allTopics()));
-            assertTrue(closes(replicas, "application", new FindCoordinatorRequest.Builder(new FindCoordinatorRequestData())));
+            assertTrue(closes(replicas, "application", findCoordinator(CoordinatorType.GROUP)));
 
             assertFalse(closes(replicas, "application", metadata("exempt")));
             assertFalse(closes(replicas, "application", metadata()), "kafka-configs needs only the brokers");
@@ -147,9 +154,14 @@ public class IsolationTest extends RequestFixture {
         var partitions = new AddPartitionsToTxnRequestData().setV3AndBelowTransactionalId("payments");
         partitions.v3AndBelowTopics().add(
             new AddPartitionsToTxnRequestData.AddPartitionsToTxnTopic().setName("t").setPartitions(List.of(0)));
+        var offset = new TxnOffsetCommitRequestData.TxnOffsetCommitRequestPartition();
+        var offsets = new TxnOffsetCommitRequestData().setTransactionalId("payments").setTopics(List.of(
+            new TxnOffsetCommitRequestData.TxnOffsetCommitRequestTopic().setName("t").setPartitions(List.of(offset))));
         List<AbstractRequest> requests = List.of(
             initProducerId("payments"),
             new AddPartitionsToTxnRequest(partitions, (short) 3),
+            new AddPartitionsToTxnRequest(new AddPartitionsToTxnRequestData(), (short) 4), // from another broker
+            new TxnOffsetCommitRequest(offsets, (short) 3),
             new AddOffsetsToTxnRequest(new AddOffsetsToTxnRequestData().setTransactionalId("payments"), (short) 3),
             new EndTxnRequest.Builder(new EndTxnRequestData().setTransactionalId("payments"), true).build());
         var unavailable = Optional.of(Set.of(Errors.COORDINATOR_NOT_AVAILABLE));
@@ -158,6 +170,16 @@ public class IsolationTest extends RequestFixture {
                 assertEquals(unavailable, errorsFor(replicas, request), request.apiKey().name);
             }
             assertNotEquals(unavailable, errorsFor(replicas, initProducerId(null)), "an idempotent producer");
+        });
+    }
+
+    @Test
+    public void eachCoordinatorFollowsTheLeaseOfItsOwnTopic() {
+        configure(Map.of("observer.lease.ms", "9000", "observer.topic.__consumer_offsets.lease.ms", "-1"));
+        time().sleep(9001);
+        withReplicaManager(replicas -> {
+            assertTrue(closes(replicas, "application", findCoordinator(CoordinatorType.TRANSACTION)));
+            assertFalse(closes(replicas, "application", findCoordinator(CoordinatorType.GROUP)));
         });
     }
 
