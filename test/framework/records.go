@@ -28,6 +28,7 @@ func (f Fixture) Client(opts ...kgo.Opt) *kgo.Client {
 		kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.AlwaysRetryEOF(), // a broker can be killed during the first request on a connection
 	}
 	client, err := kgo.NewClient(slices.Concat(defaults, f.Cluster.AuthOpts(), opts)...)
 	require.NoError(f, err)

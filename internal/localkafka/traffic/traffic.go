@@ -38,6 +38,7 @@ func StartProducer(ctx context.Context, c *localkafka.Cluster, topic string) (*P
 		kgo.SeedBrokers(c.Addrs()...),
 		kgo.DefaultProduceTopic(topic),
 		kgo.UnknownTopicRetries(-1), // a practice cluster can be without a leader for any length of time
+		kgo.AlwaysRetryEOF(),        // a broker can be killed during the first request on a connection
 		// With the default codec, Snappy, a broker unpacks a native library into the temporary directory, and leaves the file
 		// behind when it is killed.
 		kgo.ProducerBatchCompression(kgo.NoCompression()),

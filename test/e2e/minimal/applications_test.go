@@ -61,7 +61,7 @@ func startApplications(f framework.Fixture, topics []string) *applications {
 }
 
 func (a *applications) newClient(options ...kgo.Opt) *kgo.Client {
-	client := lo.Must(kgo.NewClient(append(options, kgo.SeedBrokers(a.Cluster.Addrs()...))...))
+	client := lo.Must(kgo.NewClient(append(options, kgo.SeedBrokers(a.Cluster.Addrs()...), kgo.AlwaysRetryEOF())...))
 	context.AfterFunc(a.Context(), client.Close) // ends the requests that wait for a lost broker
 	return client
 }
