@@ -77,9 +77,11 @@ func TestLossOfTwoRacks(t *testing.T) {
 	})
 	f.Subtest("Connect", func(f framework.Fixture) {
 		f.Parallel()
-		connect.addSourceWithNewTopic(f)
 		connect.awaitProgress(f)
 		connect.restart(f)
+		// Before its restart, the worker can hang when it starts a source task, because its admin client has cached the lost
+		// leaders (KAFKA-20673 and KAFKA-20064).
+		connect.addSourceWithNewTopic(f)
 		connect.verify(f)
 	})
 }
