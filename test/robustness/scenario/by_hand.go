@@ -21,9 +21,16 @@ func (l *Lab) writeObserverIDs(observers []int32) {
 }
 
 // electObserverManually makes the observer the leader, as docs/operate/runbook.md describes. It clears the
-// observer list, runs an unclean election, and restores the list.
+// observer list and runs an unclean election.
 func (l *Lab) electObserverManually() {
 	l.SetObservers()
 	l.elect(kadm.ElectLiveReplica, Observer)
+}
+
+// restoreObserversManually restores the observer list once the lost brokers are in sync. If it were restored earlier,
+// the truncation guard would stop them, because they have records that the elected observer lacks.
+func (l *Lab) restoreObserversManually() {
+	l.AwaitFullISR()
 	l.SetObservers(l.Plan.Observers...)
+	l.AwaitISRWithout(Observer)
 }

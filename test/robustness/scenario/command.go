@@ -60,7 +60,8 @@ func (l *Lab) changeRoles(observers []int32, args ...string) {
 	l.Rec.Record(history.Event{Config: &history.Config{Observers: observers, Promote: l.Plan.Promote, Began: began}})
 }
 
-// ElectObserver makes the observer the leader after all other brokers have stopped. It stays on the observer list.
+// ElectObserver makes the observer the leader after all other brokers have stopped. Call FinishElection after they
+// have been started again.
 func (l *Lab) ElectObserver() {
 	if l.Plan.isMinimal() {
 		l.electObserverManually()
@@ -69,6 +70,17 @@ func (l *Lab) ElectObserver() {
 
 	l.changeRoles(l.Plan.Observers, "elect", "--fenced")
 	l.AwaitLeader(Observer)
+}
+
+// FinishElection takes the steps that follow ElectObserver, and waits until the observer has left the ISRs.
+func (l *Lab) FinishElection() {
+	if l.Plan.isMinimal() {
+		l.restoreObserversManually()
+		return
+	}
+
+	l.AwaitISRWithout(Observer)
+	l.Salvage()
 }
 
 // Failover makes the given brokers the active site after all others have stopped.

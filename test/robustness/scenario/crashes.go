@@ -40,10 +40,7 @@ func crashScenarios() []Scenario {
 				l.ElectObserver()
 				l.Heal(all)
 				l.Throttle(0)
-				l.AwaitISRWithout(Observer)
-				if !l.Plan.isMinimal() {
-					l.Salvage()
-				}
+				l.FinishElection()
 				l.Write("after")
 			},
 			Check: func(e *Evaluation) {

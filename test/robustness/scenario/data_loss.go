@@ -69,8 +69,7 @@ func (l *Lab) loseRecords(lose func(l *Lab)) {
 	l.AwaitOffline()
 	l.ElectObserver()
 	l.Heal(others)
-	l.AwaitISRWithout(Observer)
-	l.Salvage()
+	l.FinishElection()
 	l.Write("after")
 }
 
