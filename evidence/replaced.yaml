@@ -117,7 +117,7 @@
     (1.053 to 1.103) with two near brokers, and 1.052 (1.033 to 1.071) with three.
   action: >-
     The experiment was repeated on 2027-01-04, because the patch had changed. It now uses the minimal profile, so it
-    does not show that the full profile meets the target. Both of its estimates at 5 ms are still above 1.03.
+    does not show that the full profile meets the target.
 
 - run: The comparison with MirrorMaker 2 of 2027-01-02
   cause: >-
@@ -127,9 +127,8 @@
     The experiment was repeated on 2027-01-04, because the patch had changed. That run does not meet the CPU target at
     any distance either, and at 150 ms, each of its trials was above it. Its p99 lag is worse. The observer's three
     trials had 157, 91 and 89 ms at 50 ms, against MirrorMaker's 88 to 90. At 150 ms, they had 500, 286 and 291 ms,
-    against 238 to 242. The cause is not known, and that run is kept. In short trials by hand on the same machine, both
-    the earlier and the present patch had 80 to 85 ms, and 229 to 234 ms. With another TCP congestion control, the
-    present one had up to 521 ms.
+    against 238 to 242. The cause is not known. In short trials by hand on the same machine, the patches of both runs
+    had 80 to 85 ms, and 229 to 234 ms. With another TCP congestion control, the later one had up to 521 ms.
 
 - run: The throughput of 2027-01-04
   cause: >-
@@ -138,3 +137,38 @@
     (0.916 to 1.001) and 0.883 (0.830 to 0.939), and with a list 1.102 (1.052 to 1.154) times the latency. The control's
     intervals were up to 11 % wide on each side, because both brokers of each pair varied between launches.
   action: The method was replaced by one in which the measured brokers share a stock partner.
+
+- run: The latency of 2027-01-04
+  cause: >-
+    Five of its eight comparisons were inconclusive, and none was a clear miss. With a round trip of 5 ms, it measured
+    1.035 (1.013 to 1.058) and 1.045 (1.025 to 1.065) times the latency without an observer, and the target is 1.03.
+  action: The experiment was repeated on 2027-01-05, because the patch had changed. That run missed the target at 5 ms.
+
+- run: The comparison with MirrorMaker 2 of 2027-01-04
+  cause: >-
+    It did not meet the CPU target at any distance. The observer had 35, 19 and 17 ms per MB, against MirrorMaker's 106,
+    40 and 25. **Its p99 lag was higher than MirrorMaker's**, with 144 ms against 89 at 50 ms, and 472 ms against 240 at
+    150 ms. With default timeouts, its outage had a median of 43 s, and lasted up to 364 s.
+  action: >-
+    The experiment was repeated on 2027-01-06, on another machine, because the patch had changed. In that run, the
+    observer had the lower p99 lag, partly because MirrorMaker's was twice as high as before. The cause is not known. The
+    CPU target is still undecided, and the median outage with default timeouts is 334 s.
+
+- run: The throughput of 2027-01-05
+  cause: >-
+    The machine was noisy, and the control was less precise than the method requires. For leaders, it had a throughput
+    of 1.014 (0.973 to 1.056) and a latency of 1.017 (0.970 to 1.066). The minimal profile had 0.992 (0.968 to 1.017) and
+    **1.039** (1.020 to 1.059). The full profile **missed both targets**, with 0.934 (0.900 to 0.970) and 1.074 (1.037 to
+    1.112).
+  action: >-
+    All three were repeated once on 2027-01-06, with the same jars on another machine. The estimates are similar. The
+    two runs are not pooled.
+
+- run: S4 on 4.1.0-kraft-minimal and on 3.7.1-zk-minimal
+  cause: >-
+    The scenario put the elected observer back on the list before the lost brokers had returned. They had records that it
+    lacked, so the truncation guard stopped them, and they never joined the ISR. The scenario was older than that part
+    of the guard.
+  action: >-
+    The scenario now restores the list once the brokers are in sync, as `elect --restore` does. The runbook gives the same
+    order for an election with Kafka's scripts. Both runs were repeated.
