@@ -172,3 +172,9 @@
   action: >-
     The scenario now restores the list once the brokers are in sync, as `elect --restore` does. The runbook gives the same
     order for an election with Kafka's scripts. Both runs were repeated.
+
+- run: Upstream's tests on the minimal profile of 3.9.2 and 4.1.0
+  cause: >-
+    A defect of the patch. Eleven tests of `ReplicaFetcherThreadTest` failed on 3.9.2, and two on 4.1.0. The truncation
+    guard's hook read the log of a partition, which is null on their mocks, although never on a broker.
+  action: The hook no longer reads it. That changed the jars, so all runs on the minimal profile were repeated.
