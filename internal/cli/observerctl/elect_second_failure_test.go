@@ -171,3 +171,58 @@ func TestASecondElectionRemembersAGroupThatWasNotRewound(t *testing.T) {
 		require.EqualValues(c.T, 5, c.CommittedOffset("running", "orders", 0))
 	})
 }
+
+// A replica forgets that it keeps lost records when it restarts.
+func TestARestoreOfRecordsRewindsGroupsAfterTheWinnerHasRestarted(t *testing.T) {
+	for name, restarted := range map[string][]int32{"another replica remembers": {1}, "none remembers": {1, 2}} {
+		t.Run(name, func(t *testing.T) {
+			onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+				c.SetDefault("observer.promotion", "under-min-isr")
+				c.Kill(3)
+				c.WriteOrders(5)
+				c.SetDefault("observer.promotion", "always")
+				c.Kill(1, 2)
+				c.Kill(4)
+				c.Truncate("orders", 0, 4, 7)
+				c.Start(4)
+				c.Start(3)
+				c.Write("orders", 2)
+				c.Start(1, 2)
+				c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+				require.NoError(c.T, c.CommitOffset("group", "orders", 0, 9, c.Partition("orders", 0).LeaderEpoch))
+				c.Stop(3, 4)
+				c.Kill(restarted...)
+				c.Start(restarted...)
+
+				result := runElect(c, exit.Done, "--fenced")
+
+				require.EqualValues(c.T, 1, c.Partition("orders", 0).Leader)
+				if len(restarted) == 1 {
+					require.EqualValues(c.T, 7, c.CommittedOffset("group", "orders", 0))
+					require.Empty(c.T, result.Unverified)
+				} else {
+					require.Equal(c.T, []string{"group"}, result.Unverified)
+				}
+			})
+		})
+	}
+}
+
+// The last leader is running, so it has left the ELR by an unclean shutdown. Kafka elects it once the others have too.
+func TestStatusPromisesNothingIfTheLastLeaderHasCrashed(t *testing.T) {
+	spec := fakekafka.Spec{Minimal: allBrokers, Version: "4.1", ELR: true}
+	ctltest.WithIncident(t, spec, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.SetDefault("observer.promotion", "under-min-isr")
+		c.Kill(1, 2)
+		c.WriteOrders(5)
+		c.Kill(3)
+		c.Kill(4)
+		c.Truncate("orders", 0, 4, 7)
+		c.Start(4)
+		require.Equal(t, kafka.None, c.Partition("orders", 0).Leader)
+
+		start := c.Status(exit.Failed).Advice[0].Steps[0]
+		require.False(t, start.Forecast.LosslessIfDisksIntact)
+		require.Equal(t, advice.AfterCopyingAllLogs, start.Forecast.Condition)
+	})
+}

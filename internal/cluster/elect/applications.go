@@ -46,21 +46,22 @@ func (r *Result) FailedGroups() []string {
 	return lo.Uniq(lo.FilterMap(r.Rewinds, func(r Rewind, _ int) (string, bool) { return r.Group, r.Problem != "" }))
 }
 
-// rewindGroups lowers the commits that are beyond the recorded ends. Kafka rejects that while a group has members.
-func rewindGroups(
+// rewindGroups lowers the commits that are beyond the recorded ends. Kafka rejects that while a group has members. It
+// fills in r.Rewinds and r.Unverified.
+func (r *Result) rewindGroups(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, note operate.Election,
-) (rewinds []Rewind, err error) {
+) error {
 	if len(note.Ends) == 0 {
-		return nil, nil
+		return nil
 	}
 	c := coordinator.New(client, s)
 	stale, err := c.Refresh(ctx)
 	if err = cmp.Or(err, errors.Join(lo.Values(stale)...)); err != nil {
-		return nil, err
+		return err
 	}
 	groups, err := c.List(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
 
 	ends := lo.KeyBy(note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
@@ -70,7 +71,7 @@ func rewindGroups(
 		}
 		commits, err := c.Offsets(ctx, c.Of(g.Group), g.Group)
 		if err != nil {
-			return rewinds, err
+			return err
 		}
 
 		var beyond []Rewind
@@ -78,7 +79,13 @@ func rewindGroups(
 		for _, key := range slices.SortedFunc(maps.Keys(commits), coordinator.Key.Compare) {
 			commit := commits[key]
 			end, found := ends[key.PartitionID]
-			if limit := end.Limit(commit.LeaderEpoch); found && commit.Offset > limit {
+			if !found {
+				continue
+			}
+			if end.MayHideFork(commit.LeaderEpoch) {
+				r.Unverified = lo.Union(r.Unverified, []string{g.Group})
+			}
+			if limit := end.Limit(commit.LeaderEpoch); commit.Offset > limit {
 				beyond = append(beyond, Rewind{Key: key, From: commit.Offset, To: limit})
 				lowered[key] = coordinator.Commit{Offset: limit, Metadata: commit.Metadata}
 			}
@@ -90,13 +97,13 @@ func rewindGroups(
 		} else if err != nil {
 			problem = kafka.Reason(err, "READ on the group and on its topics")
 		}
-		for _, r := range beyond {
-			r.Problem = problem
-			rewinds = append(rewinds, r)
+		for _, rewind := range beyond {
+			rewind.Problem = problem
+			r.Rewinds = append(r.Rewinds, rewind)
 		}
 	}
-	slices.SortFunc(rewinds, func(a, b Rewind) int { return a.Compare(b.Key) })
-	return rewinds, ctx.Err()
+	slices.SortFunc(r.Rewinds, func(a, b Rewind) int { return a.Compare(b.Key) })
+	return ctx.Err()
 }
 
 // Transaction is a transaction without a marker in one partition. It blocks read_committed consumers at FirstOffset.

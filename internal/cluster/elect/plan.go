@@ -114,7 +114,7 @@ func (plan *Plan) add(p health.Partition, e triage.Election) {
 	running := lo.Without(p.Replicas, e.Offline...)
 	needed := []int32{e.Leader}
 	switch isFull := func(id int32) bool { return id == e.Leader || !p.Lists(id) }; {
-	case p.KeepsLostRecords(e.Leader):
+	case lossOffset(p) != nil:
 		needed = p.Replicas
 	case lo.CountBy(running, isFull) < p.MinISR():
 		needed = running
@@ -213,12 +213,25 @@ func (plan *Plan) record() {
 // logEnd describes the winner's log.
 func (plan *Plan) logEnd(e triage.Election) operate.LogEnd {
 	p, _ := health.Find(plan.s, e.PartitionID)
-	end := operate.LogEnd{PartitionID: e.PartitionID, Offset: e.Logs[0].End.Value, Epoch: p.LeaderEpoch}
-	if p.KeepsLostRecords(e.Leader) {
-		stopped := plan.s.States[e.Leader].Stopped[e.PartitionID]
-		end.Fork = &operate.Fork{Offset: stopped.From, LastEpoch: e.Logs[0].LastEpoch.Value}
+	return operate.LogEnd{
+		PartitionID: e.PartitionID,
+		Offset:      e.Logs[0].End.Value,
+		Epoch:       p.LeaderEpoch,
+		LastEpoch:   e.Logs[0].LastEpoch.Value,
+		Fork:        lossOffset(p),
 	}
-	return end
+}
+
+// lossOffset returns the lowest offset from which a running replica keeps lost records, or nil if none does. The winner
+// has those records too, or else [refuseConflict] would have blocked it. It need not know that, if it has restarted.
+func lossOffset(p health.Partition) *int64 {
+	offsets := lo.FilterMap(p.Replicas, func(id int32, _ int) (int64, bool) {
+		return p.Snapshot.States[id].Stopped[p.PartitionID()].From, p.KeepsLostRecords(id)
+	})
+	if len(offsets) == 0 {
+		return nil
+	}
+	return lo.ToPtr(slices.Min(offsets))
 }
 
 // IsEmpty reports whether there is nothing to change, and no earlier run to finish.

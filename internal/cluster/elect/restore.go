@@ -70,7 +70,8 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 
 	if offline := Awaited(s, note); len(offline) > 0 {
 		r.risks = append(r.risks, fmt.Sprintf("Status will no longer remind you to copy the log directories of %s before "+
-			"a start.", textutil.Brokers(offline)))
+			"a start. A broker that returns while an observer is in the ISR does not delete the missing records, but stops "+
+			"fetching, and you have to choose between the logs again.", textutil.Brokers(offline)))
 	}
 	if !note.Checked || len(note.Groups) > 0 {
 		r.risks = append(r.risks, "Groups that were not rewound can no longer be, and may skip records.")

@@ -25,6 +25,8 @@ type Result struct {
 	Failing int `json:"failing"`
 	// Rewinds lists the commits that were beyond the end of a new leader's log.
 	Rewinds []Rewind `json:"rewinds,omitempty"`
+	// Unverified lists the groups that may skip restored records; see [operate.LogEnd.MayHideFork].
+	Unverified []string `json:"unverifiedGroups,omitempty"`
 	// Unchecked is set if some coordinators were unavailable, so that groups and transactions may have been overlooked.
 	Unchecked bool `json:"unchecked,omitempty"`
 	// Hanging lists the open transactions that no coordinator will end.
@@ -160,8 +162,7 @@ func (plan *Plan) checkApplications(
 			return err
 		}
 	}
-	result.Rewinds, err = rewindGroups(ctx, client, s, plan.note)
-	if err != nil || result.Unchecked {
+	if err := result.rewindGroups(ctx, client, s, plan.note); err != nil || result.Unchecked {
 		return err
 	}
 	plan.note.Checked, plan.note.Groups = true, result.FailedGroups()

@@ -48,15 +48,18 @@ type LogEnd struct {
 	kafka.PartitionID
 	Offset int64 `json:"offset"`
 	Epoch  int32 `json:"epoch"`
-	// Fork is set if the winner has kept records that the previous leader had lost.
-	Fork *Fork `json:"fork,omitempty"`
+	// LastEpoch is the leader epoch of the winner's last record.
+	LastEpoch int32 `json:"lastEpoch"`
+	// Fork is set if the winner is known to have records that the previous leader had lost. It is the offset from which
+	// that leader may have written other records, which have a higher leader epoch than LastEpoch.
+	Fork *int64 `json:"fork,omitempty"`
 }
 
-// Fork is the offset from which the previous leader may have written other records than the winner has. Those have a
-// higher leader epoch than LastEpoch.
-type Fork struct {
-	Offset    int64 `json:"offset"`
-	LastEpoch int32 `json:"lastEpoch"`
+// MayHideFork reports whether a commit with this leader epoch may be beyond an unknown Fork. The group has then read
+// from a later leader than the winner has copied from. Usually, the winner was only behind. But it may also have kept
+// lost records, which a replica forgets when it restarts.
+func (e LogEnd) MayHideFork(epoch int32) bool {
+	return e.Fork == nil && e.Offset > 0 && e.LastEpoch < epoch && epoch <= e.Epoch
 }
 
 // Limit returns the highest offset that a group may keep, given the leader epoch of its commit, or -1 if it has none.
@@ -64,8 +67,8 @@ func (e LogEnd) Limit(epoch int32) int64 {
 	switch {
 	case epoch > max(e.Epoch, -1): // the group has read records from after the election
 		return math.MaxInt64
-	case e.Fork != nil && (epoch < 0 || epoch > e.Fork.LastEpoch):
-		return min(e.Fork.Offset, e.Offset)
+	case e.Fork != nil && (epoch < 0 || epoch > e.LastEpoch):
+		return min(*e.Fork, e.Offset)
 	}
 	return e.Offset
 }

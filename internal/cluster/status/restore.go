@@ -91,7 +91,7 @@ func startReplicas(s *kafka.Snapshot) (step advice.Step, found bool) {
 	if first := lo.Without(offline, unguarded...); len(first) > 0 {
 		step.Targets.Brokers = first
 	}
-	step.Forecast.LosslessIfDisksIntact = lo.Some(step.Targets.Brokers, mayLead)
+	step.Forecast.LosslessIfDisksIntact = lo.Some(step.Targets.Brokers, mayLead) && !triage.LastLeaderHasCrashed(s)
 	return step, len(offline) > 0
 }
 

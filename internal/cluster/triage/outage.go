@@ -85,8 +85,23 @@ func (o Outage) StartSteps() []advice.Step {
 		}
 		forecast.UncleanElection = forecast.UncleanElection && (!isMinimal || lo.Some(start, stale))
 		forecast.LosslessIfDisksIntact = !forecast.UncleanElection
+		if isMinimal && LastLeaderHasCrashed(o.Snapshot) {
+			forecast.LosslessIfDisksIntact, forecast.Condition = false, advice.AfterCopyingAllLogs
+		}
 	}
 	return []advice.Step{{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: start}, Forecast: forecast}}
+}
+
+// LastLeaderHasCrashed reports whether a partition has no leader although its last one is running. That broker has then
+// left the ELR by an unclean shutdown, and may have lost records. Kafka still elects it if the other members of the ELR
+// have crashed too, even if their logs are complete (KIP-966).
+func LastLeaderHasCrashed(s *kafka.Snapshot) bool {
+	for p := range health.Partitions(s) {
+		if !p.HasLeader() && !lo.EveryBy(p.LastLeader, p.IsOffline) {
+			return true
+		}
+	}
+	return false
 }
 
 // staleCandidates returns the brokers that Kafka would elect as soon as they start, although they were not in sync. On
