@@ -200,10 +200,10 @@ func (o *electOptions) printApplications(env *cmdutil.Env) error {
 			"their sessions have expired, and run %s.\n", textutil.Sanitize(textutil.JoinAnd(failed)), o.Quote(advice.Elect))
 	}
 	if len(r.Unverified) > 0 {
-		fmt.Fprintf(env.Out, "These groups have read from a later leader than the elected logs were copied from: %s. That is "+
-			"harmless, unless a winner had kept lost records and has restarted since. In that case, reset the groups to the "+
-			"offset at which the loss began, or they skip restored records. The winner's server log has it in the message "+
-			"\"has lost records after\".\n", textutil.Sanitize(textutil.JoinAnd(r.Unverified)))
+		fmt.Fprintf(env.Out, "These groups have read from a later leader than the elected logs were copied from: %s. "+
+			"That is harmless, unless a winner had kept lost records and has restarted since. In that case, reset the groups "+
+			"to the offset at which the loss began, or they skip restored records. The winner's server log has it in the "+
+			"message \"has lost records after\".\n", textutil.Sanitize(textutil.JoinAnd(r.Unverified)))
 	}
 	if len(r.Hanging) > 0 {
 		fmt.Fprintln(env.Out, "These transactions hang, and block read_committed consumers. They may have been committed "+

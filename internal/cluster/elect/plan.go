@@ -231,7 +231,7 @@ func lossOffset(p health.Partition) *int64 {
 	if len(offsets) == 0 {
 		return nil
 	}
-	return lo.ToPtr(slices.Min(offsets))
+	return new(slices.Min(offsets))
 }
 
 // IsEmpty reports whether there is nothing to change, and no earlier run to finish.
