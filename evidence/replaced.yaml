@@ -178,3 +178,17 @@
     A defect of the patch. Eleven tests of `ReplicaFetcherThreadTest` failed on 3.9.2, and two on 4.1.0. The truncation
     guard's hook read the log of a partition, which is null on their mocks, although never on a broker.
   action: The hook no longer reads it. That changed the jars, so all runs on the minimal profile were repeated.
+
+- run: The latency of 2027-01-05
+  cause: >-
+    With a round trip of 5 ms and two near brokers, it **missed the target** of 1.03 times the latency without an
+    observer, with 1.081 (1.057 to 1.105). Four of the other comparisons were inconclusive, and three met the target.
+  action: The experiment was repeated on 2027-01-06, because the patch had changed. That run missed the same target.
+
+- run: The first throughput of the minimal profile on 2027-01-06
+  cause: >-
+    The patch has changed since that run. For leaders, it had a throughput of 0.979 (0.953 to 1.006) and a latency of
+    1.035 (0.997 to 1.074), which is inconclusive.
+  action: >-
+    It was repeated once, on another machine than the control and the full profile. That run is inconclusive too, but its
+    estimate of the throughput is lower. The runs are not pooled.
