@@ -175,7 +175,8 @@ func evaluateLatency(d Data) Report {
 			}
 		}
 	}
-	r.Conclusion = latencyConclusion(ratios)
+	worst := lo.MaxBy(ratios, func(a, b paired.Ratio) bool { return a.Mean > b.Mean })
+	r.Conclusion = latencyConclusion(ratios, worst)
 
 	near, far := roundTrips[0], roundTrips[1]
 	medians := func(rtt time.Duration) string {
@@ -183,8 +184,9 @@ func evaluateLatency(d Data) Report {
 		return fmt.Sprintf("%.0f ms if that replica was in the ISR, %.2f ms if it was an observer, and %.2f ms without it",
 			median(link, stretched), median(link, twoNearObserver), median(link, twoNear))
 	}
-	r.Headline = fmt.Sprintf("With a replica %d ms away, the median `acks=all` write took %s. At %d ms, it took %s.",
-		far.Milliseconds(), medians(far), near.Milliseconds(), medians(near))
+	r.Headline = fmt.Sprintf("With a replica %d ms away, the median `acks=all` write took %s. At %d ms, it took %s. "+
+		"In the worst of %d comparisons, the mean latency with an observer was %s times that without one. The target is %v.",
+		far.Milliseconds(), medians(far), near.Milliseconds(), medians(near), len(ratios), worst, latencyMargin)
 	return r
 }
 
@@ -197,14 +199,13 @@ func compare(samples, baseline []float64) paired.Ratio {
 	return ratio
 }
 
-func latencyConclusion(ratios []paired.Ratio) string {
+func latencyConclusion(ratios []paired.Ratio, worst paired.Ratio) string {
 	met := lo.CountBy(ratios, func(r paired.Ratio) bool { return r.High <= latencyMargin })
 	missed := lo.CountBy(ratios, func(r paired.Ratio) bool { return r.Low > latencyMargin })
-	worst := quantile(1, lo.Map(ratios, func(r paired.Ratio, _ int) float64 { return r.Mean }))
 	return fmt.Sprintf("**The target of at most %.0f %% overhead is met in %d of %d comparisons**, by the whole "+
 		"confidence interval. It is clearly missed in %d, and %d are inconclusive. "+
 		"The largest overhead in this table is %.0f %%.",
-		100*(latencyMargin-1), met, len(ratios), missed, len(ratios)-met-missed, 100*(worst-1))
+		100*(latencyMargin-1), met, len(ratios), missed, len(ratios)-met-missed, 100*(worst.Mean-1))
 }
 
 func blockMeans(samples []float64) (means []float64) {
