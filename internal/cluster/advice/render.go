@@ -277,8 +277,8 @@ var effectTexts = map[Effect]string{
 	EnablesElection:        "stores the observer list in the cluster, which elect needs; then run status again",
 	ChecksApplications:     "rewinds stopped groups, and prints the commands that abort hanging transactions",
 	KeepsRole:              "makes its replacement an observer too; then run status again",
-	UndoesElection:         "restores the observer list, the order of replicas and min.insync.replicas",
-	RecoversByHand:         "follow 'A leader has lost records' on that page",
+	UndoesElection:         "restores the settings from before the election",
+	RecoversByHand:         "follow 'A leader has lost records' there, to restore them or to accept the loss",
 	ElectsKeptLog:          "elects the replicas that have the lost records; discards what was written since the loss",
 	RelistsObservers:       "makes the cluster's observers apply to these topics again",
 	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
@@ -500,7 +500,7 @@ func (p Procedure) heading() string {
 		return "Stop the producers. Then do all of this, in order, to restore the lost records:"
 	case RestoreOffsets:
 		stop, _ := lo.Find(p.Steps, func(s Step) bool { return s.Kind == StopBrokers })
-		return fmt.Sprintf("Or, to restore their original offsets, with an outage of all topics on %s:",
+		return fmt.Sprintf("Or, to restore the records at their original offsets, with an outage of all topics on %s:",
 			textutil.Brokers(stop.Targets.Brokers))
 	}
 	return "Do this:"

@@ -263,8 +263,8 @@ func (plan *Plan) risks() (risks []string) {
 
 	if len(offline) > 0 {
 		risks = append(risks, fmt.Sprintf("Records that exist only on %s will be missing. A broker that returns deletes "+
-			"the records that its new leaders lack, so copy its log directories before you start it.",
-			textutil.Brokers(offline)))
+			"the records that its new leaders lack, unless the truncation guard stops it. Copy its log directories before "+
+			"you start it.", textutil.Brokers(offline)))
 	}
 	if brokers, names := plan.lossesOf(safety.Diverged); names != "" {
 		risks = append(risks, fmt.Sprintf("The last records of %s on %s differ from the best log, and are deleted. They "+

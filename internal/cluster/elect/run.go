@@ -46,9 +46,11 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 		return safety.ApplyIf(ctx, client, safety.Plan{Config: note, Assignments: plan.reorder}, nil, plan.checkUnchanged)
 	})
 	// Lower it first, because a leader below min.insync.replicas does not commit its last records.
-	steps.Add("lower min.insync.replicas", func(ctx context.Context) error {
-		return operate.LowerMinISR(ctx, client, plan.MinISR)
-	})
+	if len(plan.MinISR) > 0 {
+		steps.Add("lower min.insync.replicas", func(ctx context.Context) error {
+			return operate.LowerMinISR(ctx, client, plan.MinISR)
+		})
+	}
 	steps.Add("elect the leaders", func(ctx context.Context) error { return plan.elect(ctx, client) })
 	var s *kafka.Snapshot
 	steps.Add("wait for the ISRs", func(ctx context.Context) (err error) {

@@ -156,7 +156,7 @@ func (o *smokeOptions) find(ctx context.Context, env *cmdutil.Env, ref string) (
 	case recipe.IsTarball(ctx, ref):
 		artifact = smoke.Tarball(ref)
 	case missing != nil && !strings.ContainsAny(ref, ":@"):
-		return nil, errkind.Invalid.Errorf("%w; the name of an image needs a tag or a digest", missing)
+		return nil, errkind.Invalid.Errorf("%w; if you mean an image, add a tag or a digest to its name", missing)
 	case recipe.IsArtifact(ref):
 		o.image.Reference = ref
 		artifact, isImage = o.image, true
