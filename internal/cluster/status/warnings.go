@@ -28,7 +28,7 @@ func warnings(f *facts, advised []advice.Step) []string {
 		warnAgainstRestarts(f, advised, warn)
 	}
 	if len(f.lastInSync) > 0 {
-		warn("Do not start %s with %s: %s would lose all records.", textutil.Brokers(f.lastInSync),
+		warn("Do not start %s with %s: that would erase %s.", textutil.Brokers(f.lastInSync),
 			plural(len(f.lastInSync), "an empty disk", "empty disks"), f.leaderless())
 	}
 	isDivergedObserver := func(r fault) bool { return isDiverged(r) && r.observer }
