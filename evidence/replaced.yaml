@@ -192,3 +192,19 @@
   action: >-
     It was repeated once, on another machine than the control and the full profile. That run is inconclusive too, but its
     estimate of the throughput is lower. The runs are not pooled.
+
+- run: S35 on 3.7.1-zk-minimal
+  cause: >-
+    A defect of the tool. A broker had been frozen while `watch` turned automatic promotion on, and was then the only one
+    that responded. `watch` took its outdated settings for an operator's change, and never turned the policy off again.
+  action: >-
+    `watch` now takes such a policy back, and a test provokes the race. This run was repeated. The runs of S35 on 4.1.0 are
+    from before that fix.
+
+- run: The throughput and the latency of the minimal profile on 2027-01-06
+  cause: >-
+    For leaders, the second run of the throughput had 0.958 (0.931 to 0.986) and a latency of 1.030 (1.012 to 1.049), which
+    is inconclusive. The latency experiment **missed its target** at 5 ms with two near brokers, with 1.078 (1.049 to 1.107).
+  action: >-
+    Both were repeated on 2027-01-08, on another machine. A call in the patch had been reformatted, which changed the jars
+    but not what they do.
