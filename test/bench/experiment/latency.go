@@ -4,6 +4,7 @@
 package experiment
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -175,7 +176,7 @@ func evaluateLatency(d Data) Report {
 			}
 		}
 	}
-	worst := lo.MaxBy(ratios, func(a, b paired.Ratio) bool { return a.Mean > b.Mean })
+	worst := slices.MaxFunc(ratios, func(a, b paired.Ratio) int { return cmp.Compare(a.Mean, b.Mean) })
 	r.Conclusion = latencyConclusion(ratios, worst)
 
 	near, far := roundTrips[0], roundTrips[1]
