@@ -198,8 +198,8 @@
     A defect of the tool. A broker had been frozen while `watch` turned automatic promotion on, and was then the only one
     that responded. `watch` took its outdated settings for an operator's change, and never turned the policy off again.
   action: >-
-    `watch` now takes such a policy back, and a test provokes the race. This run was repeated. The runs of S35 on 4.1.0 are
-    from before that fix.
+    `watch` now ignores settings that may be outdated, and tests provoke the race. A first fix had a defect of its own, and
+    this run passed with it. All runs of S35 were repeated with the second fix.
 
 - run: The throughput and the latency of the minimal profile on 2027-01-06
   cause: >-

@@ -38,16 +38,6 @@ func TemporaryPolicies(s *kafka.Snapshot) []string {
 	return p.Policies
 }
 
-// NotedPolicies is like [TemporaryPolicies], but includes the policies that were changed with Kafka's own tools, which
-// do not update the note.
-func NotedPolicies(s *kafka.Snapshot) []string {
-	var p Promotions
-	if _, err := s.Observers.ReadNote(promotionsNote, &p); err != nil {
-		return nil
-	}
-	return p.Policies
-}
-
 // NotePromotion adds the note to the updates with which watch turns the policy on in the scopes. It replaces a damaged
 // note, which must not prevent a promotion.
 func NotePromotion(s *kafka.Snapshot, updates kafka.ConfigUpdates, scopes []string) {

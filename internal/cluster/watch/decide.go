@@ -34,19 +34,31 @@ func decide(now situation) (*action, error) {
 	case now.Pending != nil:
 		return nil, errors.New("the outcome of the last action is not known yet")
 	case now.s.NoController:
-		return nil, errors.New("no controller responds")
+		return nil, errNoController
 	}
 	return a, nil
 }
 
-// configUnsettled returns an error unless all responsive brokers report the same observer settings. It ignores the
-// state that this tool stores in the configuration, so that a promotion does not wait for a new layout to propagate.
+// configUnsettled returns an error if the observer settings of s may be outdated. That is the case if the responsive
+// brokers disagree, or if they may be disconnected from the cluster. It ignores the state that this tool stores in the
+// configuration, so that a promotion does not wait for a new layout to propagate.
 func configUnsettled(s *kafka.Snapshot) error {
 	if s.Observers.Unknown {
 		return errors.New("the observer configuration cannot be read: " + strings.Join(s.Missing, "; "))
 	}
 	if ids := s.BrokersWhere(func(b kafka.Broker) bool { return b.OutdatedSettings }); len(ids) > 0 {
 		return fmt.Errorf("the observer configuration differs on %s", textutil.Brokers(ids))
+	}
+	if s.NoController {
+		return errNoController
+	}
+	// Without a known quorum, as in ZooKeeper mode, a disconnected broker can only be recognized by the silence of the
+	// brokers that it believes to be alive.
+	alive := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive })
+	silent := s.BrokersWhere(func(b kafka.Broker) bool { return b.Unresponsive })
+	if s.Quorum == nil && 2*len(silent) >= len(alive) {
+		return fmt.Errorf("the observer configuration may be outdated, because it cannot be read on %s",
+			textutil.Brokers(silent))
 	}
 	return nil
 }
@@ -83,6 +95,8 @@ func (now situation) nextPromotion() (_ *action, blocked error) {
 		switch scope := scopeOf(p); {
 		case slices.ContainsFunc(now.Overridden, appliesTo(p)):
 			blocked = errOverridden
+		case lo.HasKey(now.Replaced, scope) && followsPolicy(p):
+			blocked = errors.New("the policy seems to be off again, but the configuration may be outdated")
 		case len(p.ISR)+len(ready) >= p.MinISR():
 			restored++
 			a.Observers = lo.Union(a.Observers, ready)
@@ -101,7 +115,10 @@ func (now situation) nextPromotion() (_ *action, blocked error) {
 	return a, nil
 }
 
-var errOverridden = errors.New("an operator has turned automatic promotion off during this incident")
+var (
+	errOverridden   = errors.New("an operator has turned automatic promotion off during this incident")
+	errNoController = errors.New("no controller responds")
+)
 
 // appliesTo returns a function that reports whether a scope is the partition's topic, or sets its policy.
 func appliesTo(p health.Partition) func(scope string) bool {

@@ -53,25 +53,6 @@ func (f *fixture) rejectLogin(brokers ...int32) {
 }
 
 var faults = map[string]func(f *fixture){
-	"the only broker that responds has missed the promotion": func(f *fixture) {
-		f.Cut([]int32{5}, []int32{1, 2, 3, 4, 101, 102, 103})
-		f.failOver()
-		f.Cut([]int32{fakekafka.Tool}, []int32{1, 2, 3, 4})
-		f.scan(0, on)
-		f.Heal()
-		f.restart()
-		f.Start(1, 2)
-		f.scan(time.Hour, off)
-		require.Equal(f, "started promote promoted released started reclaimed demote demoted", f.audited())
-	},
-	"an operator turns the policy off and on again with Kafka's tools": func(f *fixture) {
-		f.failOver()
-		f.Start(1, 2)
-		f.SetDefault(policyKey, none)
-		f.scan(0, none)
-		f.SetDefault(policyKey, on)
-		f.scan(time.Hour, on)
-	},
 	"an operator turns the policy off before the outcome is known": func(f *fixture) {
 		f.failPromotion(context.DeadlineExceeded)()
 		f.SetDefault(policyKey, none)

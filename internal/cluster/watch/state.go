@@ -104,11 +104,10 @@ func (e event) attrs() []any {
 }
 
 const (
-	eventPromoted  = "promoted"
-	eventDemoted   = "demoted"
-	eventFailed    = "failed"
-	eventReleased  = "released"
-	eventReclaimed = "reclaimed"
+	eventPromoted = "promoted"
+	eventDemoted  = "demoted"
+	eventFailed   = "failed"
+	eventReleased = "released"
 )
 
 // state is what a watcher remembers across restarts. Its methods return modified copies.
@@ -121,8 +120,6 @@ type state struct {
 	PendingSince time.Time `json:"pendingSince,omitzero"`
 	// Replaced has the earlier value of each policy that the watcher has turned on, and is going to restore.
 	Replaced policies `json:"replaced,omitempty"`
-	// Released has the entries that were removed from Replaced because the cluster's note did not list them.
-	Released policies `json:"released,omitempty"`
 	// PromotedAt is the time of the last promotion, which starts [Options.Cooldown].
 	PromotedAt time.Time `json:"promotedAt,omitzero"`
 	// Joined lists the observers that are in an ISR because of these policies.
@@ -174,19 +171,17 @@ func (st state) reconcile(s *kafka.Snapshot, now time.Time) (_ state, events []e
 
 	wasPromoting := st.Pending != nil || len(st.Replaced) > 0
 	if st.Pending != nil {
-		// A new controller may still commit the request.
-		mayStillApply := s.NoController || now.Sub(st.PendingSince) < pendingTimeout
+		mayStillApply := now.Sub(st.PendingSince) < pendingTimeout
 		if mayStillApply && !s.Observers.Reflects(st.Pending.Policies.updates()) {
 			return st, nil, nil
 		}
 		st, events = st.resolve(s, now)
 	}
 
-	st, reclaimed := st.reclaim(s)
 	st, released := st.release(s)
 	st = st.trackOverrides(s, wasPromoting)
 	st, joined := st.trackJoins(s)
-	return st, slices.Concat(events, reclaimed, released, joined), nil
+	return st, slices.Concat(events, released, joined), nil
 }
 
 // resolve records the outcome of the pending action.
@@ -220,28 +215,11 @@ func (st state) release(s *kafka.Snapshot) (state, []event) {
 	}
 
 	st.Replaced = st.Replaced.without(lo.Keys(released))
-	// If the note still lists a policy, s includes the promotion, so the change is certain.
-	st.Released = lo.Assign(st.Released, released).without(operate.NotedPolicies(s))
 	a := action{Verb: promote, Reason: "somebody else has set the policy", Policies: policies{}, Previous: released}
 	for scope := range released {
 		a.Policies[scope] = s.Observers.Own(scope).Promotion
 	}
 	return st, []event{{name: eventReleased, action: a}}
-}
-
-// reclaim undoes a release that was based on an outdated snapshot. If the only brokers that respond have missed a
-// promotion, it looks as if an operator had undone it. The note then lists the policy again in a later snapshot.
-func (st state) reclaim(s *kafka.Snapshot) (state, []event) {
-	reclaimed := st.Released.only(operate.TemporaryPolicies(s)).without(lo.Keys(st.Replaced))
-	st.Released = st.Released.without(operate.NotedPolicies(s))
-	if len(reclaimed) == 0 {
-		return st, nil
-	}
-
-	st.Replaced = lo.Assign(st.Replaced, reclaimed)
-	a := action{Verb: promote, Reason: "the policy is still the one that watch has set", Previous: reclaimed}
-	a.Policies = lo.MapValues(reclaimed, func(kafka.Policy, string) kafka.Policy { return kafka.UnderMinISR })
-	return st, []event{{name: eventReclaimed, action: a}}
 }
 
 // trackOverrides updates st.Overridden. wasPromoting tells whether a promotion was pending or in effect before s.
