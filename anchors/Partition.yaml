@@ -14,6 +14,11 @@ anchors:
 - hunk: isr/demotion
   before: "private def needsShrinkIsr("
   older: [{releases: "<4.3", from: "Lock, () => ", to: "Lock)("}]
+- hunk: tombstones
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
+- hunk: move-files
+  before: "logManager.replaceCurrentWithFutureLog(topicPartition)"
 - hunk: lag
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

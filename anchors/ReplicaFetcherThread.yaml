@@ -4,6 +4,8 @@ import:
 - org.apache.kafka.metadata.observer.ObserverTruncationGuard.Truncation
 - org.apache.kafka.metadata.observer.{ObserverLineage, ObserverReplicas, ObserverSavedRecords}
 anchors:
+- hunk: tombstones
+  before: "// Append the leader's messages to the log"
 - hunk: divergence
   before: "override def doWork("
   older:

@@ -98,6 +98,27 @@ if (isObserver(replica.brokerId) && partitionState.isr.contains(replica.brokerId
 UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.maximalIsr.contains(replica.brokerId))
 // endregion
 
+// region tombstones: an observer copies a compacted log again if deleted keys could otherwise return
+private val observerTombstones = new ObserverTombstones
+
+def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long): Boolean = {
+  val log = localLogOrException
+  val mayHaveMissed = log.config.compact && isObserver(localBrokerId) && observerTombstones.mayHaveMissed(
+    log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds())
+  if (mayHaveMissed) {
+    warn("This observer was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
+    truncateTo(0, isFuture = false)
+    observerTombstones.onEmptied(log.dir)
+  }
+  mayHaveMissed
+}
+
+// endregion
+
+// region move-files: the files of the patch move to another log directory with the log
+log.foreach(current => ObserverCell.copyAll(current.dir, futurePartitionLog.dir))
+// endregion
+
 // Layer: visibility
 
 // region lag: until a replica has fetched from this leader, its lag counts from the start of the leader epoch

@@ -1,6 +1,14 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's ReplicaFetcherThread.scala; see anchors/ReplicaFetcherThread.yaml.
 
+// region tombstones: the fetch has not diverged, so the leader lacks none of the records that are deleted here
+if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWatermark)) {
+  markPartitionsForTruncation(topicPartition, 0)
+  return None
+}
+
+// endregion
+
 // region divergence: asks the leader where a guarded log diverges, before the fetcher takes its lock
 private var divergenceOffsets = Map.empty[TopicPartition, Long]
 

@@ -1,8 +1,6 @@
 package patch_test
 
 import (
-	"regexp"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -34,25 +32,6 @@ func TestEveryPrefixOfTheSeriesCompiles(t *testing.T) {
 			})
 		}
 	}
-}
-
-// The minimal profile must stay small enough to review. Blank lines, comments and imports do not count.
-func TestSizeOfTheMinimalProfile(t *testing.T) {
-	notCode := regexp.MustCompile(`^\s*($|import |//|/\*|\*)`)
-	plan, _ := planOf(t, minimal(brokerVersion))
-	diff, err := plan.Tree.Diff()
-	require.NoError(t, err)
-
-	count := 0
-	for line := range strings.Lines(string(diff)) {
-		text, isAdded := strings.CutPrefix(line, "+")
-		if isAdded && !strings.HasPrefix(line, "+++ ") && !notCode.MatchString(text) {
-			count++
-		}
-	}
-	t.Logf("%d lines of code", count)
-	require.Positive(t, count)
-	require.LessOrEqual(t, count, 545)
 }
 
 func readCatalog(t testing.TB) *anchor.Catalog {

@@ -21,7 +21,7 @@ public final class ObserverConfig {
     /** The configuration that this node has applied. The KRaft controller uses its own copy, which can be newer. */
     static volatile ObserverConfig current = new ObserverConfig(Collections.emptyMap());
 
-    private final Map<String, String> configs;
+    final Map<String, String> configs;
     /** Null while no list is stored, so that the observer.ids file applies. */
     final Set<Integer> brokerIds;
     final String promotion;
@@ -40,6 +40,12 @@ public final class ObserverConfig {
 
         String policy = configs.getOrDefault(PROMOTION, "none");
         promotion = policy.matches(ObserverList.PROMOTIONS) ? policy : current.promotion;
+    }
+
+    /** Whether a list is stored, even an empty or invalid one, or observer.ids lists a broker or is unreadable. */
+    public static boolean hasList() {
+        if (current.configs.containsKey(BROKER_IDS) || !ObserverIds.last.isEmpty()) return true;
+        return !ObserverIds.isConfigured() && !ObserverIds.problem().isEmpty();
     }
 
     /** Replaces this node's current configuration. The map must be an immutable snapshot. brokers is unused. */

@@ -36,6 +36,7 @@ public final class ObserverState {
 
         entries.accept("generation", GENERATION);
         entries.accept("node.profile", "minimal");
+        entries.accept("node.guarded", ObserverConfig.hasList());
         entries.accept("node.problem", ObserverIds.problem());
         if (ObserverIds.isConfigured()) entries.accept("node.file", new TreeSet<>(ObserverIds.last));
         stoppedReplicas.accept(entries);

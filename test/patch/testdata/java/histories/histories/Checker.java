@@ -246,8 +246,9 @@ final class Checker {
 
     /** A follower is about to truncate its log. */
     void truncates(Broker follower, int end) {
-        if (follower.isObserver() && end < follower.highWatermark && !settings.uncleanElection()) {
-            throw new Violation(Rule.OBSERVER_CUT, "observer " + follower.id + " cut its log at " + end
+        boolean isGuarded = ReleasedController.IS_MINIMAL ? follower.observers.hasList() : follower.isObserver();
+        if (isGuarded && end < follower.highWatermark && !settings.uncleanElection()) {
+            throw new Violation(Rule.OBSERVER_CUT, "broker " + follower.id + " cut its log at " + end
                 + ", below its high watermark " + follower.highWatermark);
         }
         if (!ReleasedController.IS_MINIMAL) {

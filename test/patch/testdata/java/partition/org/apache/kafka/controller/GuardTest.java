@@ -9,6 +9,7 @@ package org.apache.kafka.controller;
 import java.util.Map;
 
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import scala.Option;
@@ -31,7 +32,7 @@ public class GuardTest extends PartitionFixture {
         configure(Map.of("observer.broker.ids", "103"));
         follow(leaderEpoch, leader, RECOVERED, isr);
         diverge(1, 0);
-        return failedPartitions.contains(topicPartition()) && logEnd() == 11;
+        return isStopped() && logEnd() == 11;
     }
 
     @Test
@@ -51,6 +52,7 @@ public class GuardTest extends PartitionFixture {
     }
 
     @Test
+    @Tag("full")
     public void withoutAPromotionAFullReplicaFollowsAnyLeader() {
         assertFalse(refusesEmptyLeader(5, 102, 102));
     }

@@ -16,6 +16,7 @@ import java.util.TreeSet;
 import java.util.function.Consumer;
 
 import kafka.cluster.AbstractPartitionTest;
+import kafka.cluster.Partition;
 import kafka.server.ConfigHelper;
 import kafka.server.FailedPartitions;
 import kafka.server.HostedPartition;
@@ -236,7 +237,7 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         when(leader.isTruncationOnFetchSupported()).thenReturn(true);
         // As after a failed request: the epoch and its end offset are undefined.
         when(leader.fetchEpochEndOffsets(any())).thenReturn(Map.of(topicPartition(), new EpochEndOffset()));
-        var fetcher = new ReplicaFetcherThread("fetcher", leader, brokerConfig(), failedPartitions, replicas, null, "");
+        var fetcher = new ReplicaFetcherThread("fetcher", leader, brokerConfig(), failedPartitions, replicas, mock(), "");
         var state = new InitialFetchState(topicId(), endPoint, partition().getLeaderEpoch(), logEnd());
         fetcher.addPartitions(asScala(Map.of(topicPartition(), state)));
         return fetcher;
@@ -269,6 +270,23 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         fetch(102, logEnd(), 0);
         log.updateConfig(new LogConfig(topicConfigs));
         follow(4, 102);
+    }
+
+    /** Appends one record that is not committed. */
+    void appendAsFollower(long offset, int epoch) {
+        var records = MemoryRecords.withRecords(offset, Compression.NONE, epoch, new SimpleRecord(new byte[1]));
+        partition().localLogOrException().appendAsFollower(records, epoch);
+    }
+
+    /** Replaces the partition with one that has only the files, and no checkpoint. It follows 102. */
+    void restart(int leaderEpoch) {
+        partition_$eq(new Partition(topicPartition(), 30_000, LEADER, () -> 1L, time(), alterPartitionListener(),
+            delayedOperations(), metadataCache(), logManager(), alterPartitionManager(), Option.empty()));
+        follow(leaderEpoch, 102);
+    }
+
+    boolean isStopped() {
+        return partition().divergence().isDefined();
     }
 
     /** The leader answers a fetch with the end of the last epoch that it shares with this replica. */

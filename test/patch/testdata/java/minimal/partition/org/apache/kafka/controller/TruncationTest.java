@@ -6,19 +6,38 @@
  */
 package org.apache.kafka.controller;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 
+import kafka.server.ReplicaFetcherThread;
+
+import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
+import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.metadata.LeaderRecoveryState;
+import org.apache.kafka.server.ResultWithPartitions;
 
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.mockito.ArgumentMatchers.any;
+import static org.mockito.Mockito.doAnswer;
+import static org.mockito.Mockito.doReturn;
 
-/** The minimal profile's truncation guard. Each test begins with 11 committed records. */
+/**
+ * The minimal profile's truncation guard. Most tests begin with the committed offsets 0 to 9 in epoch 1, and offset 10
+ * in epoch 3. Broker 102 leads epoch 4.
+ */
 public class TruncationTest extends PartitionFixture {
     private void assertReported(String divergence) {
         withReplicaManager(replicas -> {
@@ -27,40 +46,85 @@ public class TruncationTest extends PartitionFixture {
         });
     }
 
+    private Path refusal() {
+        return partition().localLogOrException().dir().toPath().resolve("observer-refusal");
+    }
+
+    /** Stores a list, and a note in which ID stands for the topic's id. */
+    private void decide(String note, String entries) {
+        String value = entries.replace("ID", topicId().get().toString());
+        configure(Map.of("observer.broker.ids", "", "observer.note." + note + ".0", value));
+    }
+
+    private void stopAt(long fork, Map<String, Object> topicConfigs) {
+        observeTwoEpochs(topicConfigs);
+        diverge(1, fork);
+        assertTrue(isStopped());
+    }
+
     @ParameterizedTest
     @CsvSource(textBlock = """
         # list, cleanup.policy, unclean elections, end of epoch 1 on the leader, stops
-        101, delete,  false, 10, true
-        101, delete,  false, 11, true
-        101, compact, false, 10, true
-        101, compact, false, 11, false
-        101, delete,  true,  10, false
-        103, delete,  false, 10, false
-        '',  delete,  false, 10, false
+        101,     delete,  false, 10, true
+        101,     delete,  false, 11, true
+        101,     compact, false, 10, true
+        101,     compact, false, 11, false
+        101,     delete,  true,  10, false
+        103,     delete,  false, 10, true
+        '',      delete,  false, 10, true
+        invalid, delete,  false, 10, true
+        ,        delete,  false, 10, false
         """)
-    public void anObserverKeepsLostRecords(String list, String policy, boolean unclean, long leaderEnd, boolean stops) {
+    public void aListKeepsLostRecords(String list, String policy, boolean unclean, long leaderEnd, boolean stops) {
         observeTwoEpochs(Map.of("cleanup.policy", policy, "unclean.leader.election.enable", unclean));
-        configure(Map.of("observer.broker.ids", list));
+        Map<String, String> configs = new HashMap<>();
+        if (list != null) configs.put("observer.broker.ids", list);
+        configure(Map.of());
+        configure(configs);
+        assertEquals(String.valueOf(list != null), describeAll("observer.state").get("node.guarded"));
+
         diverge(1, leaderEnd);
         assertEquals(stops ? 11 : 10, logEnd());
-        assertEquals(stops, failedPartitions.contains(topicPartition()));
+        assertEquals(stops, isStopped());
+        assertEquals(stops, Files.exists(refusal()));
     }
 
     @Test
-    public void aRefusalOutlastsTheCompactionOfTheLeadersLog() {
-        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+    public void uncommittedRecordsAreTruncated() {
+        observeTwoEpochs(Map.of());
+        appendAsFollower(11, 3);
+        diverge(3, 11);
+        assertEquals(11, logEnd());
+        assertFalse(isStopped());
+    }
+
+    @Test
+    public void aLeaderCannotMakeRecordsUncommitted() throws IOException {
+        observeTwoEpochs(Map.of());
+        partition().localLogOrException().maybeUpdateHighWatermark(0);
         diverge(1, 10);
-        follow(5, 102);
-        diverge(1, 11);
         assertEquals(11, logEnd());
     }
 
     @Test
-    public void uncommittedRecordsAreTruncated() throws Exception {
+    public void norCanACrashBeforeTheCheckpoint() {
         observeTwoEpochs(Map.of());
-        partition().localLogOrException().updateHighWatermark(10);
+        restart(5);
+        assertEquals(0, partition().localLogOrException().highWatermark());
         diverge(1, 10);
-        assertEquals(10, logEnd());
+        assertEquals(11, logEnd());
+    }
+
+    @Test
+    public void removingOnlyAGapLosesNothing() throws IOException {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        appendAsFollower(20, 4);
+        partition().localLogOrException().maybeUpdateHighWatermark(21);
+        follow(6, 102);
+        diverge(3, 30);
+        diverge(3, 11);
+        assertEquals(11, logEnd());
+        assertFalse(isStopped());
     }
 
     @Test
@@ -72,32 +136,182 @@ public class TruncationTest extends PartitionFixture {
     }
 
     @Test
-    public void aStopIsReportedUntilTheNextLeader() {
+    public void aTruncationWithoutEpochsIsRefusedToo() {
         observeTwoEpochs(Map.of());
-        diverge(1, 0);
+        assertThrows(IllegalStateException.class, this::truncate);
         assertReported("4:0:unsaved");
+    }
+
+    @Test
+    public void aRefusalOutlastsLeadersCompactionARestartAndTheList() {
+        stopAt(10, Map.of("cleanup.policy", "compact"));
         follow(5, -1);
-        assertReported("4:0:unsaved");
-        follow(6, 102);
-        assertReported(null);
+        assertReported("5:10:unsaved");
+
+        configure(Map.of());
+        restart(6);
+        diverge(3, 100);
+        assertReported("6:10:unsaved");
+        assertEquals(11, logEnd());
+    }
+
+    @Test
+    public void aStoppedReplicaDoesNotFetch() {
+        stopAt(10, Map.of());
+        follow(5, 102);
+        assertTrue(fetcher().fetchState(topicPartition()).get().isTruncating());
+    }
+
+    @Test
+    public void aStoppedReplicaFindsTheForkInSeveralRounds() {
+        observeTwoEpochs(Map.of());
+        ReplicaFetcherThread fetcher = fetcher();
+        doAnswer(call -> {
+            Map<?, OffsetForLeaderPartition> asked = call.getArgument(0);
+            boolean asksForTheFirst = asked.get(topicPartition()).leaderEpoch() == 1;
+            var answer = new EpochEndOffset().setLeaderEpoch(asksForTheFirst ? 1 : 2).setEndOffset(asksForTheFirst ? 4 : 50);
+            return Map.of(topicPartition(), answer);
+        }).when(fetcher.leader()).fetchEpochEndOffsets(any());
+        doReturn(new ResultWithPartitions<>(Optional.empty(), Set.of())).when(fetcher.leader()).buildFetch(any());
+
+        diverge(2, 50);
+        assertReported("4:10:unsaved");
+        fetcher.markPartitionsForTruncation(topicPartition(), Long.MAX_VALUE);
+        fetcher.doWork();
+        assertReported("4:4:unsaved");
+        assertEquals(11, logEnd());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", "4:1", "4:10:3", "\0\0\0\0\0\0\0", "4:99999999999999999999:3\n", "-1:-1:-1\n"})
+    public void aDamagedRefusalStillStopsTheReplica(String content) throws IOException {
+        stopAt(10, Map.of());
+        Files.writeString(refusal(), content);
+        restart(5);
+        assertReported("5:0:unsaved");
+
         diverge(1, 10);
+        assertEquals("5:10:unsaved", partition().divergence().get());
+        restart(6);
         assertReported("6:10:unsaved");
     }
 
     @Test
-    public void aPromotedReplicaKeepsRefusingUntilItsLogChanges() {
+    public void aRefusalIsWrittenAsSoonAsThatIsPossible() throws IOException {
         observeTwoEpochs(Map.of());
-        diverge(1, 0);
-        configure(Map.of("observer.broker.ids", ""));
-        follow(5, 102);
-        diverge(1, 0);
+        Files.createDirectory(refusal());
+        diverge(1, 10);
         assertEquals(11, logEnd());
 
+        Files.delete(refusal());
+        diverge(1, 10);
+        assertTrue(Files.isRegularFile(refusal()));
+    }
+
+    @Test
+    public void aRefusalIsObsoleteIfOtherJarsHaveFollowedTheLeader() {
+        stopAt(10, Map.of());
+        partition().truncateTo(10, false);
+        appendAsFollower(10, 4);
+        restart(5);
+        assertFalse(isStopped());
+        assertFalse(Files.exists(refusal()));
+    }
+
+    @Test
+    public void aRefusalMovesToAnotherDirectory() {
+        stopAt(10, Map.of());
+        var log = partition().localLogOrException();
+        String other = (log.parentDir().equals(logDir1().getAbsolutePath()) ? logDir2() : logDir1()).getAbsolutePath();
+        logManager().maybeUpdatePreferredLogDir(topicPartition(), other);
+        partition().maybeCreateFutureReplica(other, offsetCheckpoints(), topicId());
+        partition().truncateFullyAndStartAt(11, true, Optional.empty());
+
+        assertTrue(partition().maybeReplaceCurrentWithFutureReplica());
+        assertTrue(refusal().startsWith(other) && Files.exists(refusal()));
+    }
+
+    @Test
+    public void anElectedReplicaIsNoLongerStopped() {
+        stopAt(0, Map.of());
         elect(6, LeaderRecoveryState.RECOVERED, LEADER);
         assertReported(null);
-        assertTrue(acceptsAcksAll());
-        follow(7, 102);
+        assertFalse(Files.exists(refusal()));
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', textBlock = """
+        # stops first | elections          | the leader's answer | end of the log, or -1 if it is stopped
+        false | ID/0:3:10                  | 1 | 10 | 10
+        false | ID/0:3:10:102              | 1 | 10 | 10
+        false | ID/1:3:10/0:x/0:3:10       | 1 | 10 | 10
+        false | ID/0:3:10/0:4:20           | 1 | 10 | 10
+        # another broker has become the leader
+        false | ID/0:3:10:103              | 1 | 10 | -1
+        # the winner has lost records since
+        false | ID/0:3:10                  | 1 | 0  | -1
+        # the records are newer than the election
+        false | ID/0:2:10                  | 1 | 10 | -1
+        false | AAAAAAAAAAAAAAAAAAAAAA/0:3:10 | 1 | 10 | -1
+        false | ID/0:3:-1,/,ID,ID/0:3:10:  | 1 | 10 | -1
+        # the winner had the same records, or more
+        true  | ID/0:4:11                  | 3 | 11 | 11
+        true  | ID/0:4:50                  | 3 | 20 | 11
+        true  | ID/0:4:10                  | 1 | 10 | 10
+        # the entry has arrived after the replica had stopped because of that election
+        true  | ID/0:3:10                  | 1 | 10 | 10
+        # the replica has stopped after the election, and compaction hides that the winner has lost records
+        true  | ID/0:3:11                  | 3 | 50 | -1
+        """)
+    public void anElectionGivesUpOlderRecords(boolean stopsFirst, String entries, int epoch, long leaderEnd, long end) {
+        observeTwoEpochs(Map.of());
+        if (stopsFirst) diverge(1, 10);
+        decide("elected", entries);
+        follow(5, 102);
+        diverge(epoch, leaderEnd);
+        assertEquals(end < 0, isStopped());
+        assertEquals(end < 0 ? 11 : end, logEnd());
+    }
+
+    @Test
+    public void anElectionCoversAllRoundsOfATruncation() {
+        observeTwoEpochs(Map.of());
+        decide("elected", "ID/0:3:50");
+        diverge(2, 50);
         diverge(1, 0);
         assertEquals(0, logEnd());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"101:ID:0:4, 10", "102:ID:0:4, 11", "101:ID:1:4, 11", "101:ID:0:3, 11", "101:ID:0, 11"})
+    public void anAcceptedLossIsThatOfOneReplicaInOneEpoch(String entry, long end) {
+        stopAt(10, Map.of());
+        decide("accepted", entry);
+        diverge(1, 10);
+        assertEquals(end, logEnd());
+        assertEquals(end == 11, Files.exists(refusal()));
+
+        follow(5, 102);
+        diverge(1, 0);
+        assertEquals(end, logEnd());
+    }
+
+    @ParameterizedTest
+    @CsvSource(textBlock = """
+        # cleanup.policy, the cleaner may have read offset 10, the leader's answer, end of the log
+        compact, true,  1, 10, 0
+        compact, false, 1, 10, 10
+        delete,  true,  1, 10, 10
+        # the leader has copied a compacted log, and no longer knows the fork
+        compact, false, 3, 50, 0
+        """)
+    public void aCompactedLogStartsOver(String policy, boolean rolls, int epoch, long leaderEnd, long end)
+        throws IOException {
+        stopAt(10, Map.of("cleanup.policy", policy));
+        if (rolls) partition().localLogOrException().roll();
+        decide("accepted", "101:ID:0:4");
+        diverge(epoch, leaderEnd);
+        assertEquals(end, logEnd());
+        assertFalse(isStopped());
     }
 }

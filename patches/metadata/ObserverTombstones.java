@@ -1,0 +1,44 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.record.internal.RecordBatch;
+
+import java.io.File;
+
+/**
+ * Notices that an observer may have missed tombstones of a compacted partition:
+ *
+ * <ol>
+ * <li>The observer has the value of a key, and then stops fetching.
+ * <li>The key is deleted. After delete.retention.ms, the leader's cleaner removes the tombstone.
+ * <li>The observer returns, and keeps the value for good. The key reappears if it becomes the leader.
+ * </ol>
+ *
+ * <p>That takes both an absence of delete.retention.ms and a gap in the fetched offsets. The cleaner makes gaps only
+ * below the high watermark, so a replica that fetches one is neither in the ISR nor eligible for a clean election.
+ */
+public final class ObserverTombstones {
+    /** The wall-clock time at which the replica last fetched up to the high watermark. 0 during its first copy. */
+    private final ObserverCell caughtUpMs = new ObserverCell("observer-caught-up");
+
+    /** Call before appending fetched records. If it returns true, empty the log and call {@link #onEmptied}. */
+    public boolean mayHaveMissed(File dir, long retentionMs, long fetchOffset, MemoryRecords records, long highWatermark,
+                                 long nowMs) {
+        long next = fetchOffset;
+        boolean hasGap = false;
+        for (RecordBatch batch : records.batches()) {
+            hasGap |= batch.countOrNull() != null && batch.countOrNull() < batch.nextOffset() - next;
+            next = batch.nextOffset();
+        }
+
+        long lastMs = caughtUpMs.get(dir);
+        if (hasGap && lastMs != 0 && nowMs - lastMs > retentionMs) return true;
+        if (next >= highWatermark) caughtUpMs.set(dir, nowMs);
+        return false;
+    }
+
+    public void onEmptied(File dir) {
+        caughtUpMs.set(dir, 0);
+    }
+}

@@ -1,0 +1,219 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
+
+import java.io.File;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.StandardOpenOption;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+
+/**
+ * Enforces one rule for the local replica of a partition: while the cluster has an observer list, it deletes no
+ * committed records unless an operator has given them up.
+ *
+ * <p>After a power loss or a disk replacement, a leader can lack committed records. Kafka would truncate the followers
+ * to match it. A guarded replica stops instead, and records that in the file observer-refusal. It then neither fetches
+ * nor truncates, until it is elected or {@link ObserverReleases} has a decision that covers its records.
+ *
+ * <p>Only the replica's fetcher changes the refusal. Kafka removes that fetcher before it changes the leader.
+ */
+public final class ObserverTruncationGuard {
+    /** The local log. */
+    public interface Log {
+        /** Returns TOPIC_ID:PARTITION. */
+        String partition();
+        File dir();
+        long endOffset();
+        long highWatermark();
+        /** Returns -1 if the log has no leader epochs. */
+        int lastEpoch();
+        /** Returns this log's answer to OffsetsForLeaderEpoch. */
+        EpochEndOffset endOfEpoch(int epoch);
+        /** Whether there is a record in [from, until). */
+        boolean hasRecords(long from, long until);
+        boolean isCompacted();
+        /** Whether the cleaner may have read the record at this offset. */
+        boolean isCleanable(long offset);
+        boolean allowsUncleanElections();
+        void empty();
+    }
+
+    /** The content of the file is LEADER_EPOCH:FORK:LAST_EPOCH. LAST_EPOCH is the log's, at the time of the refusal. */
+    private static final Pattern REFUSAL = Pattern.compile("(\\d{1,9}):(\\d{1,18}):(\\d{1,9})\n");
+    private static final long NOT_STOPPED = Long.MAX_VALUE;
+    /** The fork of a damaged file, until the leader has answered. */
+    private static final long UNKNOWN = -1;
+    private static final int NEVER = Integer.MIN_VALUE;
+
+    private final int brokerId;
+    private final Log log;
+    private volatile boolean isLoaded;
+
+    /**
+     * The highest high watermark that this log has had. Kafka's own is not enough: it is five seconds old after a
+     * crash, and a follower lowers it to that of a leader that has restarted.
+     */
+    private volatile long committed;
+    private final ObserverCell storedCommitted = new ObserverCell("observer-committed");
+
+    /** The first offset that a leader has lacked, and the leader epoch in which this replica has stopped. */
+    private volatile long fork = NOT_STOPPED;
+    private volatile int stoppedIn;
+    /** The file that has the current refusal. Null if it could not be written. */
+    private volatile File savedTo;
+
+    /** The leader epoch in which a decision has applied. It covers the remaining rounds of that truncation. */
+    private volatile int givenUpIn = NEVER;
+    /** The last epoch that this log may share with the leader of the epoch askIn; see {@link #epochToCompare}. */
+    private volatile int askFor;
+    private volatile int askIn = NEVER;
+
+    public ObserverTruncationGuard(int brokerId, Log log) {
+        this.brokerId = brokerId;
+        this.log = log;
+    }
+
+    /** Call in every new leader epoch, once the log exists. */
+    public void onLeaderEpoch(boolean leads) {
+        if (!isLoaded) {
+            setCommitted(Math.min(Math.max(storedCommitted.get(log.dir()), log.highWatermark()), log.endOffset()));
+            if (file().exists()) readRefusal();
+            isLoaded = true;
+        }
+        if (leads) resume();
+    }
+
+    public void onHighWatermark(long offset) {
+        if (isLoaded && (offset > committed || committed > log.endOffset())) setCommitted(offset);
+    }
+
+    private void setCommitted(long offset) {
+        boolean lowersStored = (offset < committed || !isLoaded) && offset < storedCommitted.get(log.dir());
+        committed = offset;
+        if (lowersStored || offset > 0 && ObserverConfig.hasList()) storedCommitted.set(log.dir(), offset);
+    }
+
+    public boolean isStopped() {
+        return fork != NOT_STOPPED;
+    }
+
+    /** Returns the offset from which a stopped replica has records that a leader has lacked. */
+    public long fork() {
+        return Math.max(fork, 0);
+    }
+
+    /**
+     * Returns the epoch that the fetcher asks the leader about. Kafka finds a fork in several rounds, and truncates
+     * after each (KIP-279). A stopped replica goes through the same rounds without truncating.
+     */
+    public int epochToCompare(int leaderEpoch, int lastEpoch) {
+        return askIn == leaderEpoch ? askFor : lastEpoch;
+    }
+
+    /**
+     * Decides whether the replica may truncate its log to match the leader's. If not, the replica is stopped.
+     *
+     * @param answer the leader's last epoch up to the one that was compared, and its end offset. Both can be -1.
+     */
+    public boolean mayTruncate(int leaderId, int leaderEpoch, EpochEndOffset answer) {
+        long leaderEnd = answer.endOffset() >= 0 ? answer.endOffset() : Math.min(fork(), log.endOffset());
+        EpochEndOffset own = log.endOfEpoch(answer.leaderEpoch());
+        long from = Math.min(leaderEnd, own.endOffset() >= 0 ? own.endOffset() : log.endOffset());
+        askIn = NEVER;
+
+        // Old message formats have no epochs. If such a log were kept, the leader's records would be appended to it.
+        boolean isGuarded = ObserverConfig.hasList() && !log.allowsUncleanElections() && log.lastEpoch() >= 0;
+        if (isStopped() || isGuarded) {
+            long electedEnd = electedEnd(leaderId, leaderEnd, from);
+            boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
+            if (isAccepted || electedEnd != Long.MAX_VALUE) givenUpIn = leaderEpoch;
+
+            // Compaction can remove all records of an epoch, so the leader can lack one without having lost anything.
+            boolean isLoss = isStopped() || log.hasRecords(log.isCompacted() ? leaderEnd : from, committed);
+            if (isLoss && givenUpIn != leaderEpoch) {
+                askFor = own.leaderEpoch();
+                if (0 <= askFor && askFor < answer.leaderEpoch()) askIn = leaderEpoch;
+                stop(leaderEpoch, from);
+                return false;
+            }
+
+            // Compaction can also hide a fork from the leader. And this log's cleaner may have removed older values in
+            // favor of the records that are deleted now, which only a new copy brings back.
+            boolean mayHideFork = log.isCompacted() && fork() < from && leaderEnd < electedEnd;
+            if (mayHideFork || log.isCleanable(from) && log.hasRecords(from, committed)) log.empty();
+            resume();
+        }
+        if (from < committed) setCommitted(from);
+        return true;
+    }
+
+    /**
+     * Returns the end of the elected log, if an election has given up this log's last records. Otherwise, it returns
+     * Long.MAX_VALUE. An election does not apply once the new leader has lost records of the elected log, and it does
+     * not end a refusal that such a loss has caused.
+     */
+    private long electedEnd(int leaderId, long leaderEnd, long from) {
+        return ObserverReleases.current().electionsOf(log.partition()).stream()
+            .filter(election -> log.lastEpoch() <= election.epoch && election.appliesUnder(leaderId))
+            .filter(election -> leaderEnd >= election.end || isStopped() && from == log.endOffset())
+            .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
+            .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);
+    }
+
+    private File file() {
+        return new File(log.dir(), "observer-refusal");
+    }
+
+    /** Starts a refusal, or lowers its fork. The file is written again until that succeeds. */
+    private void stop(int leaderEpoch, long from) {
+        boolean isNews = from < log.endOffset() && (from < fork || fork == UNKNOWN);
+        if (!isStopped()) stoppedIn = leaderEpoch;
+        if (isNews) {
+            fork = from;
+            ObserverIds.LOG.error("The leader of {} has lost records after {}. This replica keeps its own up to {}, and " +
+                "stops fetching. Run 'observerctl status' for the next steps.", log.dir().getName(), from, log.endOffset());
+        }
+        if (!isNews && (fork == UNKNOWN || file().equals(savedTo) && file().exists())) return;
+
+        try {
+            savedTo = null;
+            byte[] text = (stoppedIn + ":" + fork + ":" + log.lastEpoch() + "\n").getBytes(StandardCharsets.UTF_8);
+            Files.write(file().toPath(), text, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
+                StandardOpenOption.SYNC);
+            savedTo = file();
+        } catch (IOException e) {
+            if (isNews) ObserverIds.LOG.warn("Cannot write {}: {}", file(), e.toString());
+        }
+    }
+
+    /** A damaged file stops the replica too. An obsolete one remains if other jars have let the replica follow. */
+    private void readRefusal() {
+        fork = UNKNOWN;
+        int lastEpoch = Integer.MAX_VALUE;
+        try {
+            boolean isReadable = file().isFile() && file().length() < 100;
+            String text = isReadable ? new String(Files.readAllBytes(file().toPath()), StandardCharsets.UTF_8) : "";
+            Matcher fields = REFUSAL.matcher(text);
+            if (!fields.matches()) throw new IOException("its content is invalid");
+            stoppedIn = Integer.parseInt(fields.group(1));
+            fork = Long.parseLong(fields.group(2));
+            lastEpoch = Integer.parseInt(fields.group(3));
+            savedTo = file();
+        } catch (IOException e) {
+            ObserverIds.LOG.warn("Cannot read {}: {}", file(), e.toString());
+        }
+        if (log.lastEpoch() > lastEpoch || log.endOffset() <= fork()) resume();
+    }
+
+    private void resume() {
+        if (!isStopped()) return;
+        ObserverIds.LOG.info("The replica of {} is no longer stopped", log.dir().getName());
+        if (!file().delete() && file().exists()) ObserverIds.LOG.warn("Cannot delete {}", file());
+        fork = NOT_STOPPED;
+        askIn = NEVER;
+    }
+}
