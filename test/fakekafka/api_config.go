@@ -142,6 +142,7 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 	profile := "full"
 	if isMinimal {
 		profile = "minimal"
+		add("node.guarded", strconv.FormatBool(c.isGuarded(b.id)))
 	}
 	add("node.profile", profile)
 	if file := c.observerFileOf(b); file != nil {
@@ -162,9 +163,11 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		view.describeMetadata(add)
 	}
 	for p := range view.partitions() {
-		if l := p.logs[b.id]; view.reportsStop(p, b.id) || p.Leader == none && l != nil && l.keepsRecords {
-			add(fmt.Sprintf("diverged.%s-%d", p.topic.name, p.index),
-				fmt.Sprintf("%d:%d:%s", l.stoppedIn, l.divergedFrom, l.saveState))
+		diverged := fmt.Sprintf("diverged.%s-%d", p.topic.name, p.index)
+		if l := p.logs[b.id]; view.reportsStop(p, b.id) {
+			add(diverged, fmt.Sprintf("%d:%d:%s", l.stoppedIn, l.divergedFrom, l.saveState))
+		} else if l != nil && l.refusal != nil && view.online(p, b.id) {
+			add(diverged, fmt.Sprintf("%d:%d:unsaved", p.LeaderEpoch, l.refusal.fork))
 		}
 		if isMinimal {
 			continue

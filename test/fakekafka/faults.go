@@ -139,6 +139,9 @@ func (l *log) loseFrom(offset int64) {
 	if len(l.batches) > 0 {
 		l.truncate(max(l.activeSegment, l.batches[len(l.batches)-1].end))
 	}
+	if l.refusal != nil && l.end <= l.refusal.fork {
+		l.refusal = nil
+	}
 }
 
 // ReplaceDisk deletes all logs of stopped brokers.

@@ -47,8 +47,9 @@ type epochEntry struct {
 // log is one replica of a partition. It models UnifiedLog, its LeaderEpochFileCache, and the state of the replica's
 // fetcher, including the patch's truncation guard (see truncation.go).
 type log struct {
-	// keepsRecords is set once the minimal profile has stopped the replica. It survives a promotion, but no restart.
-	keepsRecords bool
+	// refusal is set while the minimal profile has stopped the replica. committed is the highest high watermark so far.
+	refusal   *refusal
+	committed int64
 	// guardedForObserver is set if an observer was in the ISR when the replica stopped.
 	guardedForObserver bool
 
@@ -147,6 +148,7 @@ func (l *log) truncate(offset int64) {
 	l.end = min(l.end, offset)
 	l.activeSegment = min(l.activeSegment, offset)
 	l.highWatermark = min(l.highWatermark, offset)
+	l.committed = min(l.committed, offset)
 	l.epochs = slices.DeleteFunc(l.epochs, func(e epochEntry) bool { return e.start >= l.end })
 }
 

@@ -35,6 +35,7 @@ func (c *Cluster) replicate(p *partition) {
 			return
 		}
 		leader := p.logs[p.Leader]
+		leader.refusal = nil
 		leader.assignEpoch(p.LeaderEpoch, leader.end)
 		observers, promoteBelow := c.roles(p)
 		for _, id := range p.Replicas {
@@ -269,7 +270,7 @@ func (c *Cluster) rejectionReason(p *partition) string {
 
 func (p *partition) lags(broker int32) bool {
 	l := p.logs[broker]
-	return l == nil || l.end != p.logs[p.Leader].end || l.stoppedIn == p.LeaderEpoch
+	return l == nil || l.end != p.logs[p.Leader].end || l.stoppedIn == p.LeaderEpoch || l.refusal != nil
 }
 
 // underMinISR reports whether acks=all is rejected. Since 3.7 the minimum is capped at the replication factor.
@@ -287,12 +288,18 @@ func (c *Cluster) advanceHighWatermark(p *partition) {
 		l := p.logs[id]
 		if c.fetching(p, id) {
 			l.highWatermark = min(l.end, leader.highWatermark)
+			l.committed = max(l.committed, l.highWatermark)
 			l.advanceStart(min(leader.start, l.highWatermark))
 		}
 	}
 }
 
 func (c *Cluster) fetching(p *partition, broker int32) bool {
+	return c.reachesLeader(p, broker) && p.logs[broker].refusal == nil
+}
+
+// reachesLeader reports whether a replica's fetcher runs. It may only compare epochs; see refusal.go.
+func (c *Cluster) reachesLeader(p *partition, broker int32) bool {
 	b := c.broker(broker)
 	l := p.logs[broker]
 	if !c.online(p, broker) || l == nil || b.paused || slices.Contains(b.pausedOn, p.topic.name) {
@@ -306,7 +313,7 @@ func (c *Cluster) fetching(p *partition, broker int32) bool {
 func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	c.retrySave(p, broker)
 	c.applyApproval(p, broker)
-	if !c.fetching(p, broker) {
+	if !c.reachesLeader(p, broker) || slices.Contains(c.spec.Minimal, broker) && !c.mayFollow(p, broker) {
 		return false
 	}
 	l := p.logs[broker]
@@ -316,7 +323,6 @@ func (c *Cluster) follow(p *partition, broker int32, observer bool) bool {
 	}
 	l.missedElection = false
 	l.guardedForObserver = false
-	l.keepsRecords = false
 	for _, b := range leader.from(l.end) {
 		if !l.caughtUp && !c.spendQuota(p, broker, len(b.raw)) {
 			c.throttledAt = time.Now()
@@ -354,21 +360,16 @@ func (c *Cluster) truncateTail(p *partition, broker int32, observer bool) bool {
 			offset = min(offset, c.viewOf(broker).lostFrom(p, epoch))
 		}
 
+		if slices.Contains(c.spec.Minimal, broker) {
+			l.truncate(offset)
+			continue
+		}
 		committed := offset < l.highWatermark && len(l.batches) > 0
 		compacted := p.topic.compact && epochEnd >= l.highWatermark
 		observers, _ := c.viewOf(broker).roles(p)
 		l.guardedForObserver = lo.Some(p.ISR, observers) || l.guardedForObserver && l.stoppedIn != none
-		isGuarded := observer || l.keepsRecords || l.guardedForObserver
+		isGuarded := observer || l.guardedForObserver
 		losesCommitted := committed && !compacted && !p.topic.unclean
-		if slices.Contains(c.spec.Minimal, broker) {
-			l.keepsRecords = isGuarded && losesCommitted
-			if l.keepsRecords {
-				l.stop(p, offset, false)
-				return false
-			}
-			l.truncate(offset)
-			continue
-		}
 		// Brokers do not report the files of uncommitted records, so the model does not write them.
 		_, lineageStart := l.epochEnd(p.lineageEpoch)
 		uncommitted := lineageStart != none && lineageStart <= offset && l.latestEpoch() < p.LeaderEpoch

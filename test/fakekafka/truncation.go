@@ -14,7 +14,7 @@ import (
 
 // This file models the patch's truncation guard (rule 14 in docs/maintain/patch.md). When a replica contains possibly
 // acknowledged records that its leader lacks, the guard saves these diverged records to a file. It can also stop the
-// replica until an operator approves the truncation. The minimal profile only stops replicas, and saves nothing.
+// replica until an operator approves the truncation. refusal.go models the guard of the minimal profile.
 
 // guardSetting matches the valid KEY=VALUE settings of the truncation guard.
 var guardSetting = regexp.MustCompile(
@@ -129,7 +129,7 @@ func (c *Cluster) applyApproval(p *partition, broker int32) {
 // stopping, the replica then truncates and resumes. It models ObserverTruncationGuard.retry.
 func (c *Cluster) retrySave(p *partition, broker int32) {
 	l := p.logs[broker]
-	if !c.reportsStop(p, broker) || l.saveState != "unsaved" || l.keepsRecords || !c.save(p, broker, l.divergedFrom) {
+	if !c.reportsStop(p, broker) || l.saveState != "unsaved" || !c.save(p, broker, l.divergedFrom) {
 		return
 	}
 	l.stop(p, l.divergedFrom, true)
@@ -161,7 +161,6 @@ func (c *Cluster) exceedsSavedLimit(b *node, added savedFile) bool {
 func (c *Cluster) restartUnsaved(broker int32) {
 	for p := range c.partitions() {
 		if l := p.logs[broker]; l != nil && l.saveState == "unsaved" {
-			l.keepsRecords = false
 			l.stoppedIn = none
 		}
 	}

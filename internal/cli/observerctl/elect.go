@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
@@ -16,6 +15,7 @@ import (
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/cli/observerctl/recoverycmd"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/coordinator"
 	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -54,7 +54,7 @@ them instead.
 
 First stop the lost brokers and pass --fenced, and stop the producers and the consumers. The command then:
 
-  1. records the observer list, the order of replicas and min.insync.replicas;
+  1. records the observer list, the order of replicas, min.insync.replicas and the ends of the best logs;
   2. lowers min.insync.replicas where too few replicas are left;
   3. takes the observers that are needed off the list, and elects the best logs;
   4. rewinds the stopped groups that are beyond the end of a log.
@@ -184,26 +184,19 @@ func (o *electOptions) printPlan(env *cmdutil.Env, plan *elect.Plan) error {
 // printApplications prints the rewinds and the hanging transactions. It fails if an application needs attention.
 func (o *electOptions) printApplications(env *cmdutil.Env) error {
 	r := &o.outcome.Result
-	if len(r.Rewinds) > 0 {
-		header := table.Row{"group", "partition", "commit", "new commit", "result"}
-		err := cmdutil.PrintRows(env, true, r.Rewinds, header, func(r elect.Rewind) table.Row {
-			return table.Row{textutil.Sanitize(r.Group), r.PartitionID, r.From, r.To, cmp.Or(r.Problem, "rewound")}
-		})
-		if err != nil {
-			return err
-		}
+	if err := printRewinds(env, r.Rewinds, "rewound"); err != nil {
+		return err
 	}
 
-	failed := r.FailedGroups()
+	failed := coordinator.FailedGroups(r.Rewinds)
 	if len(failed) > 0 {
 		fmt.Fprintf(env.Out, "These groups were not rewound, and may skip new records: %s. Stop their consumers, wait until "+
 			"their sessions have expired, and run %s.\n", textutil.Sanitize(textutil.JoinAnd(failed)), o.Quote(advice.Elect))
 	}
 	if len(r.Unverified) > 0 {
-		fmt.Fprintf(env.Out, "These groups have read from a later leader than the elected logs were copied from: %s. "+
-			"That is harmless, unless a winner had kept lost records and has restarted since. In that case, reset the groups "+
-			"to the offset at which the loss began, or they skip restored records. The winner's server log has it in the "+
-			"message \"has lost records after\".\n", textutil.Sanitize(textutil.JoinAnd(r.Unverified)))
+		fmt.Fprintf(env.Out, "These groups have read other records than the elected logs have at the same offsets: %s. "+
+			"No running replica knows where the logs begin to differ. Reset the groups to before the loss, or they skip "+
+			"records.\n", textutil.Sanitize(textutil.JoinAnd(r.Unverified)))
 	}
 	if len(r.Hanging) > 0 {
 		fmt.Fprintln(env.Out, "These transactions hang, and block read_committed consumers. They may have been committed "+
@@ -217,7 +210,7 @@ func (o *electOptions) printApplications(env *cmdutil.Env) error {
 		fmt.Fprintln(env.Out, "Some coordinators are unavailable, so groups and transactions are not checked yet. Keep "+
 			"the applications stopped.")
 	}
-	if len(failed)+len(r.Hanging) > 0 || r.Unchecked {
+	if len(failed)+len(r.Unverified)+len(r.Hanging) > 0 || r.Unchecked {
 		return cli.ErrReported
 	}
 	return nil

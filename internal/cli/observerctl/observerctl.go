@@ -57,6 +57,7 @@ func newRoot(env *cmdutil.Env) *cobra.Command {
 					NewPromote(env),
 					NewDemote(env),
 					NewElect(env),
+					NewAcceptLoss(env),
 					NewDrain(env),
 					NewReassign(env),
 				},

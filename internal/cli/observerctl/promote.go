@@ -56,8 +56,8 @@ func NewPromote(env *cmdutil.Env) *cobra.Command {
 		Long: `Remove brokers from the observer lists and wait until they have joined the ISRs. No records are lost.
 For partitions without a leader, 'observerctl status' shows what to do instead.
 
-A broker that is off the list is an ordinary replica. It has no truncation guard, its followers are not guarded
-against it, and Kafka places new topics on it. In an outage, prefer 'observerctl policy on', which keeps the list.
+A broker that is off the list is an ordinary replica, and Kafka places new topics on it. In an outage, prefer
+'observerctl policy on', which keeps the list.
 
 Without --topic, all topics are affected. With --topic, the topic gets its own observer list, which overrides
 the cluster's default list.

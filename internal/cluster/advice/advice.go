@@ -60,6 +60,7 @@ const (
 	Failover           Kind = "failover"
 	Elect              Kind = "elect"
 	RestoreSettings    Kind = "restore-settings"
+	AcceptTheLoss      Kind = "accept-loss"
 	Salvage            Kind = "salvage"
 	Report             Kind = "report"
 	Forget             Kind = "forget"
@@ -151,7 +152,7 @@ const (
 	KeepSoleCopies Goal = "keep-sole-copies"
 	// KeepLostRecords elects full replicas that have the records which their leaders have lost.
 	KeepLostRecords Goal = "keep-lost-records"
-	// AcceptLoss ends a recovery without the records of brokers that will not return.
+	// AcceptLoss gives up records, such as those of brokers that will not return.
 	AcceptLoss Goal = "give-up"
 	// Undo reverts a command.
 	Undo Goal = "undo"

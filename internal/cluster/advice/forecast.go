@@ -139,6 +139,12 @@ const (
 	RecoversByHand Effect = "recovers-by-hand"
 	// ElectsKeptLog means that a replica which has kept lost records becomes the leader.
 	ElectsKeptLog Effect = "elects-kept-log"
+	// GivesUpLostRecords means that the stopped replicas delete the records that their leaders lack.
+	GivesUpLostRecords Effect = "gives-up-lost-records"
+	// ResumesReplicas means that stopped replicas follow leaders that have all of their records.
+	ResumesReplicas Effect = "resumes-replicas"
+	// RemovesDecisions means that accept-loss deletes what an interrupted run has stored.
+	RemovesDecisions Effect = "removes-decisions"
 	// RelistsObservers means that topics lose their own observer lists, and follow the cluster's.
 	RelistsObservers Effect = "relists-observers"
 	// ObserversStayInSync means that the observers remain in the ISR, to make up for missing full replicas.

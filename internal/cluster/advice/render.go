@@ -146,6 +146,8 @@ func (s Step) arguments() arguments {
 		return args.flag("--export-dir", t.Path).with(t.Partitions...)
 	case RestoreSettings:
 		return command("elect", "--restore")
+	case AcceptTheLoss:
+		return command("accept-loss").with(t.Partitions...)
 	case Failover:
 		return command("failover").flag("--to", t.Racks...).consents(t).flag("--export-dir", t.Path).with(t.Topics...)
 	case Salvage:
@@ -280,6 +282,9 @@ var effectTexts = map[Effect]string{
 	UndoesElection:         "restores the settings from before the election",
 	RecoversByHand:         "follow 'A leader has lost records' there, to restore them or to accept the loss",
 	ElectsKeptLog:          "elects the replicas that have the lost records; discards what was written since the loss",
+	GivesUpLostRecords:     "deletes the lost records for good, so that the stopped replicas follow their leaders",
+	ResumesReplicas:        "lets the stopped replicas follow their leaders, which have their records again",
+	RemovesDecisions:       "removes the decisions of an interrupted run, unless it is still running",
 	RelistsObservers:       "makes the cluster's observers apply to these topics again",
 	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
 	DeletesInvalidKeys:     "deletes the keys that brokers ignore",
@@ -293,7 +298,7 @@ var effectTexts = map[Effect]string{
 	RemovesForeignThrottle: "another tool set the throttle; use that tool, or kafka-configs.sh",
 
 	OffersMoreLogs:      "gives the election more logs; then run status",
-	AllowsComparison:    "then run status again, before you start any other broker",
+	AllowsComparison:    "any of them may have the best log; then run status again",
 	FencesLeaders:       "offline brokers may still accept writes",
 	AppendsRecords:      "appends the former leaders' records, except to compacted topics",
 	ElectsBestLog:       "elects the best log",

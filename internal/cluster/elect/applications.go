@@ -3,9 +3,9 @@ package elect
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/samber/lo"
@@ -32,78 +32,26 @@ func CoordinatorsWork(s *kafka.Snapshot) bool {
 	return true
 }
 
-// Rewind is a commit that would make a group skip new records.
-type Rewind struct {
-	coordinator.Key
-	From int64 `json:"from"`
-	To   int64 `json:"to"`
-	// Problem is why the commit was not changed. It is empty if it was.
-	Problem string `json:"problem,omitempty"`
-}
-
-// FailedGroups returns the groups that could not be rewound.
-func (r *Result) FailedGroups() []string {
-	return lo.Uniq(lo.FilterMap(r.Rewinds, func(r Rewind, _ int) (string, bool) { return r.Group, r.Problem != "" }))
-}
-
-// rewindGroups lowers the commits that are beyond the recorded ends. Kafka rejects that while a group has members. It
-// fills in r.Rewinds and r.Unverified.
+// rewindGroups lowers the commits that are beyond the recorded ends. It fills in r.Rewinds and r.Unverified.
 func (r *Result) rewindGroups(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, note operate.Election,
-) error {
+) (err error) {
 	if len(note.Ends) == 0 {
 		return nil
 	}
-	c := coordinator.New(client, s)
-	stale, err := c.Refresh(ctx)
-	if err = cmp.Or(err, errors.Join(lo.Values(stale)...)); err != nil {
-		return err
-	}
-	groups, err := c.List(ctx)
-	if err != nil {
-		return err
-	}
-
 	ends := lo.KeyBy(note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
-	for _, g := range groups {
-		if note.Checked && !slices.Contains(note.Groups, g.Group) || !health.IsWritable(s, c.PartitionOf(g.Group)) {
-			continue
+	limit := func(key coordinator.Key, commit coordinator.Commit) int64 {
+		end, found := ends[key.PartitionID]
+		if !found || note.Checked && !slices.Contains(note.Groups, key.Group) {
+			return math.MaxInt64
 		}
-		commits, err := c.Offsets(ctx, c.Of(g.Group), g.Group)
-		if err != nil {
-			return err
+		if end.Contradicts(commit.Offset, commit.LeaderEpoch) {
+			r.Unverified = lo.Union(r.Unverified, []string{key.Group})
 		}
-
-		var beyond []Rewind
-		lowered := map[coordinator.Key]coordinator.Commit{}
-		for _, key := range slices.SortedFunc(maps.Keys(commits), coordinator.Key.Compare) {
-			commit := commits[key]
-			end, found := ends[key.PartitionID]
-			if !found {
-				continue
-			}
-			if end.MayHideFork(commit.LeaderEpoch) {
-				r.Unverified = lo.Union(r.Unverified, []string{g.Group})
-			}
-			if limit := end.Limit(commit.LeaderEpoch); commit.Offset > limit {
-				beyond = append(beyond, Rewind{Key: key, From: commit.Offset, To: limit})
-				lowered[key] = coordinator.Commit{Offset: limit, Metadata: commit.Metadata}
-			}
-		}
-
-		problem := ""
-		if err := c.Commit(ctx, g.Group, lowered); errors.Is(err, coordinator.ErrNotEmpty) {
-			problem = "it has members"
-		} else if err != nil {
-			problem = kafka.Reason(err, "READ on the group and on its topics")
-		}
-		for _, rewind := range beyond {
-			rewind.Problem = problem
-			r.Rewinds = append(r.Rewinds, rewind)
-		}
+		return end.Limit(commit.LeaderEpoch)
 	}
-	slices.SortFunc(r.Rewinds, func(a, b Rewind) int { return a.Compare(b.Key) })
-	return ctx.Err()
+	r.Rewinds, err = coordinator.New(client, s).RewindGroups(ctx, limit)
+	return err
 }
 
 // Transaction is a transaction without a marker in one partition. It blocks read_committed consumers at FirstOffset.

@@ -3,7 +3,8 @@
 // Kafka's unclean election chooses the first running full replica of the assignment, whatever its log contains. A
 // [Plan] therefore puts the replica with the best log first, and takes it off the observer list. It records these
 // changes in an [operate.Election] before it makes them, so that a killed command can be repeated, and [PlanRestore]
-// can undo them.
+// can undo them. It also stores the ends of the elected logs, without which the other replicas would stop instead of
+// deleting the records that the election gives up.
 package elect
 
 import (
@@ -39,6 +40,7 @@ type Plan struct {
 	// note includes the changes of earlier runs. resumes is set if there were any.
 	note    operate.Election
 	resumes bool
+	ends    electedEnds
 	// list holds the updates that take Unlist off the observer list, and reorder the assignments with the winners first.
 	list    kafka.ConfigUpdates
 	reorder []kafka.Assignment
@@ -50,7 +52,7 @@ type Plan struct {
 // NewPlan plans the elections of the selected partitions. The snapshot must come from [kafka.Client.Inspect].
 //
 // It returns an [errkind.Refused] error if no replica is electable, if the list comes from the observer.ids files, or
-// if a running replica could lose committed records. The plan's Blocked is valid even then.
+// if a running replica would lose its truncation guard. The plan's Blocked is valid even then.
 func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 	plan := &Plan{s: s}
 	earlier, err := operate.LoadElection(s)
@@ -83,7 +85,7 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 	return plan, nil
 }
 
-// refuseConflict blocks an election that the truncation guard would refuse on another running replica. Both logs then
+// refuseConflict blocks an election that would give up committed records of another running replica. Both logs then
 // have committed records that the other lacks, and only a person can choose between them.
 func refuseConflict(p health.Partition, e triage.Election) triage.Election {
 	if e.Leader == kafka.None || p.Topic.UncleanElection {
@@ -109,14 +111,10 @@ func (plan *Plan) add(p health.Partition, e triage.Election) {
 		plan.reorder = append(plan.reorder, kafka.Assignment{PartitionID: e.PartitionID, Replicas: e.Replicas})
 	}
 
-	// Besides the winner, observers leave the list only if writes need them. The exception is a winner that has kept lost
-	// records. The operator then discards the newer ones, and no guard may keep those.
+	// Besides the winner, observers leave the list only if writes need them.
 	running := lo.Without(p.Replicas, e.Offline...)
 	needed := []int32{e.Leader}
-	switch isFull := func(id int32) bool { return id == e.Leader || !p.Lists(id) }; {
-	case lossOffset(p) != nil:
-		needed = p.Replicas
-	case lo.CountBy(running, isFull) < p.MinISR():
+	if lo.CountBy(running, func(id int32) bool { return id == e.Leader || !p.Lists(id) }) < p.MinISR() {
 		needed = running
 	}
 	plan.Unlist = sortedUnion(plan.Unlist, lo.Filter(needed, func(id int32, _ int) bool { return p.Lists(id) }))
@@ -157,12 +155,8 @@ func (plan *Plan) unlist() error {
 	change := plan.change()
 	change.Assignments = plan.reorder
 	plan.losses = safety.Losses(s, change)
-	blocked := lo.KeyBy(plan.Blocked, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
 	return safety.Refuse(lo.Filter(plan.losses, func(l safety.Loss, _ int) bool {
-		p, _ := health.Find(s, l.PartitionID)
-		needsGuard := l.Reason == safety.Diverged || p.KeepsLostRecords(l.Broker) ||
-			l.Reason == safety.Leaderless && lo.HasKey(blocked, l.PartitionID)
-		return l.Effect == safety.Unguarded && needsGuard || l.Reason == safety.Unreadable
+		return l.Effect == safety.Unguarded && l.Reason != safety.Offline || l.Reason == safety.Unreadable
 	}))
 }
 
@@ -190,6 +184,7 @@ func (plan *Plan) record() {
 			return slices.Contains(note.Offline, plan.s.LeaderOf(end.PartitionID))
 		})
 	}
+	plan.ends = loadElectedEnds(plan.s, note)
 	if len(plan.Elections) == 0 {
 		return
 	}
@@ -206,6 +201,7 @@ func (plan *Plan) record() {
 			ends[e.PartitionID] = end
 		}
 		note.Offline = sortedUnion(note.Offline, e.Offline)
+		plan.ends.add(plan.s, e)
 	}
 	note.Ends = slices.SortedFunc(maps.Values(ends), func(a, b operate.LogEnd) int { return a.Compare(b.PartitionID) })
 }
@@ -223,7 +219,7 @@ func (plan *Plan) logEnd(e triage.Election) operate.LogEnd {
 }
 
 // lossOffset returns the lowest offset from which a running replica keeps lost records, or nil if none does. The winner
-// has those records too, or else [refuseConflict] would have blocked it. It need not know that, if it has restarted.
+// has those records too, or else [refuseConflict] would have blocked it.
 func lossOffset(p health.Partition) *int64 {
 	offsets := lo.FilterMap(p.Replicas, func(id int32, _ int) (int64, bool) {
 		return p.Snapshot.States[id].Stopped[p.PartitionID()].From, p.KeepsLostRecords(id)
@@ -263,16 +259,11 @@ func (plan *Plan) risks() (risks []string) {
 
 	if len(offline) > 0 {
 		risks = append(risks, fmt.Sprintf("Records that exist only on %s will be missing. A broker that returns deletes "+
-			"the records that its new leaders lack, unless the truncation guard stops it. Copy its log directories before "+
-			"you start it.", textutil.Brokers(offline)))
+			"them, so copy its log directories before you start it.", textutil.Brokers(offline)))
 	}
-	if brokers, names := plan.lossesOf(safety.Diverged); names != "" {
+	if brokers, names := plan.diverged(); names != "" {
 		risks = append(risks, fmt.Sprintf("The last records of %s on %s differ from the best log, and are deleted. They "+
 			"are not known to be committed.", names, brokers))
-	}
-	if brokers, names := plan.lossesOf(safety.Leaderless); names != "" {
-		risks = append(risks, fmt.Sprintf("The records of %s on %s lose the truncation guard, although no leader is "+
-			"elected there. Do not start the other replicas with empty disks.", names, brokers))
 	}
 	if len(late) > 0 {
 		risks = append(risks, advice.LateStartRisk(textutil.JoinFirst(latePartitions), textutil.Brokers(late)))
@@ -287,12 +278,12 @@ func (plan *Plan) risks() (risks []string) {
 	return risks
 }
 
-// lossesOf formats the brokers and the partitions of one kind of loss. names is empty if there is none.
-func (plan *Plan) lossesOf(reason safety.Reason) (brokers, names string) {
+// diverged formats the running replicas that differ from the best log. names is empty if there are none.
+func (plan *Plan) diverged() (brokers, names string) {
 	var ids []int32
 	var partitions []string
 	for _, l := range plan.losses {
-		if l.Reason == reason {
+		if l.Reason == safety.Diverged {
 			ids, partitions = sortedUnion(ids, []int32{l.Broker}), append(partitions, l.String())
 		}
 	}

@@ -69,9 +69,8 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 	slices.SortFunc(r.Orders, func(a, b kafka.Assignment) int { return a.Compare(b.PartitionID) })
 
 	if offline := Awaited(s, note); len(offline) > 0 {
-		r.risks = append(r.risks, fmt.Sprintf("Status will no longer remind you to copy the log directories of %s before "+
-			"a start. A broker that returns while an observer is in the ISR does not delete the missing records, but stops "+
-			"fetching, and you have to choose between the logs again.", textutil.Brokers(offline)))
+		r.risks = append(r.risks, fmt.Sprintf("Replicas on %s that return with records that the new leaders lack will "+
+			"stop, and you have to choose between the logs again.", textutil.Brokers(offline)))
 	}
 	if !note.Checked || len(note.Groups) > 0 {
 		r.risks = append(r.risks, "Groups that were not rewound can no longer be, and may skip records.")
@@ -84,10 +83,7 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 
 // Awaited returns the offline brokers that will delete the records which their new leaders lack. note may be nil.
 func Awaited(s *kafka.Snapshot, note *operate.Election) []int32 {
-	return s.BrokersWhere(func(b kafka.Broker) bool {
-		isGuarded := s.Listed(kafka.ClusterDefault, b.ID)
-		return !b.Alive && !isGuarded && slices.Contains(lo.FromPtr(note).Offline, b.ID)
-	})
+	return s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive && slices.Contains(lo.FromPtr(note).Offline, b.ID) })
 }
 
 // inOrder sorts replicas as in the original assignment. New brokers take the places of those that they have replaced.
@@ -115,7 +111,7 @@ func (r Restore) Steps(client *kafka.Client, wait operate.ISRWait) *operate.Plan
 	})
 	list := r.List.Plan(client, client, nil, wait)
 	steps.Steps = append(steps.Steps, list.Steps...)
-	steps.Add("delete the note", func(ctx context.Context) error { return store(ctx, client, nil) })
+	steps.Add("delete the note", func(ctx context.Context) error { return store(ctx, client, nil, nil) })
 	steps.Needs = slices.Concat(list.Needs, kafka.OnCluster(kafka.OpAlter),
 		kafka.OnTopics(lo.Keys(r.MinISR), kafka.OpAlterConfigs))
 	return steps

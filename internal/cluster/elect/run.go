@@ -3,13 +3,14 @@ package elect
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/coordinator"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -24,8 +25,8 @@ type Result struct {
 	// Failing counts the selected partitions that had lost their full replicas, and still reject writes.
 	Failing int `json:"failing"`
 	// Rewinds lists the commits that were beyond the end of a new leader's log.
-	Rewinds []Rewind `json:"rewinds,omitempty"`
-	// Unverified lists the groups that may skip restored records; see [operate.LogEnd.MayHideFork].
+	Rewinds []coordinator.Rewind `json:"rewinds,omitempty"`
+	// Unverified lists the groups that may skip restored records; see [operate.LogEnd.Contradicts].
 	Unverified []string `json:"unverifiedGroups,omitempty"`
 	// Unchecked is set if some coordinators were unavailable, so that groups and transactions may have been overlooked.
 	Unchecked bool `json:"unchecked,omitempty"`
@@ -37,7 +38,7 @@ type Result struct {
 func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	steps := &operate.Plan{Question: plan.question(), Risks: plan.risks(), Needs: plan.needs()}
 	steps.Add("record the settings, and put the best logs first", func(ctx context.Context) error {
-		note, err := noteUpdates(plan.s, &plan.note)
+		note, err := noteUpdates(plan.s, &plan.note, plan.ends)
 		if err != nil {
 			return err
 		}
@@ -54,7 +55,8 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	steps.Add("elect the leaders", func(ctx context.Context) error { return plan.elect(ctx, client) })
 	var s *kafka.Snapshot
 	steps.Add("wait for the ISRs", func(ctx context.Context) (err error) {
-		s, result.Failing, err = plan.awaitWrites(ctx, client)
+		s, result.Failing, err = safety.AwaitWrites(ctx, client, plan.stranded)
+		result.Failing += len(plan.Blocked)
 		return err
 	})
 	steps.Add("check groups and transactions", func(ctx context.Context) error {
@@ -132,27 +134,10 @@ func (plan *Plan) elect(ctx context.Context, client *kafka.Client) error {
 		return err
 	}
 	plan.note.Elected = true
-	return store(ctx, client, &plan.note)
-}
-
-// awaitWrites waits for up to a minute, and returns the last snapshot and [Result.Failing].
-func (plan *Plan) awaitWrites(ctx context.Context, client *kafka.Client) (s *kafka.Snapshot, failing int, err error) {
-	err = safety.Await(ctx, func() (_ string, err error) {
-		if s, err = client.Snapshot(ctx); err != nil {
-			return "", err
-		}
-		isWaiting := func(id kafka.PartitionID) bool { return !health.IsWritable(s, id) && s.Topic(id.Topic) != nil }
-		waiting := lo.CountBy(plan.stranded, isWaiting)
-		failing = waiting + len(plan.Blocked)
-		if waiting == 0 {
-			return "", nil
-		}
-		return "the ISRs", nil
-	})
-	if errors.Is(err, safety.ErrTimeout) { // a replica may have much to copy
-		err = nil
+	for _, e := range plan.Elections {
+		plan.ends.confirm(plan.s, plan.logEnd(e))
 	}
-	return s, failing, err
+	return store(ctx, client, &plan.note, plan.ends)
 }
 
 func (plan *Plan) checkApplications(
@@ -167,31 +152,33 @@ func (plan *Plan) checkApplications(
 	if err := result.rewindGroups(ctx, client, s, plan.note); err != nil || result.Unchecked {
 		return err
 	}
-	plan.note.Checked, plan.note.Groups = true, result.FailedGroups()
+	plan.note.Checked, plan.note.Groups = true, coordinator.FailedGroups(result.Rewinds)
 	plan.note.Hanging = lo.Uniq(lo.Map(result.Hanging, func(t Transaction, _ int) string { return t.String() }))
-	return store(ctx, client, &plan.note)
+	return store(ctx, client, &plan.note, plan.ends)
 }
 
-// noteUpdates returns the updates that store the note, or delete it if it is nil.
-func noteUpdates(s *kafka.Snapshot, note *operate.Election) (kafka.ConfigUpdates, error) {
+// noteUpdates returns the updates that store the note and the ends, or delete them if they are nil.
+func noteUpdates(s *kafka.Snapshot, note *operate.Election, ends electedEnds) (kafka.ConfigUpdates, error) {
 	var content any
 	if note != nil {
 		content = note
 	}
-	updates, err := s.Observers.NoteUpdates(operate.ElectionNote, content)
+	ofNote, err := s.Observers.NoteUpdates(operate.ElectionNote, content)
+	updates := s.Observers.ElectedUpdates(ends.list())
+	maps.Copy(updates, ofNote)
 	if err = cmp.Or(err, s.Observers.CheckCapacity(updates)); err != nil {
 		return nil, errkind.Refused.Errorf("cannot record the election: %w; select fewer topics", err)
 	}
 	return updates, nil
 }
 
-// store replaces the note, and waits until the brokers report it.
-func store(ctx context.Context, client *kafka.Client, note *operate.Election) error {
+// store replaces the note and the ends, and waits until the brokers report them.
+func store(ctx context.Context, client *kafka.Client, note *operate.Election, ends electedEnds) error {
 	s, err := client.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
-	updates, err := noteUpdates(s, note)
+	updates, err := noteUpdates(s, note, ends)
 	if err != nil {
 		return err
 	}

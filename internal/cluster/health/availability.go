@@ -181,8 +181,10 @@ func (p Partition) inSyncAfter(e Event) int {
 // mayStopReturningReplicas reports whether the leader has lost records while the truncation guard covers all replicas.
 // A replica that returns with those records then stops, instead of joining the ISR.
 func (p Partition) mayStopReturningReplicas() bool {
-	hasLostRecords := slices.ContainsFunc(p.Logs, func(l kafka.Log) bool { return l.Diverged })
-	return hasLostRecords && slices.ContainsFunc(p.ISR, p.IsObserver) && !p.Snapshot.HasOpenRecovery()
+	if !slices.ContainsFunc(p.Logs, func(l kafka.Log) bool { return l.Diverged }) {
+		return false
+	}
+	return p.Snapshot.GuardsAllReplicas() || slices.ContainsFunc(p.ISR, p.IsObserver) && !p.Snapshot.HasOpenRecovery()
 }
 
 // IsOneFailureFromStopping reports whether the partition accepts writes, and the failure of one broker would end that

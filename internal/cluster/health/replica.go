@@ -152,21 +152,10 @@ func (p Partition) Stopped(broker int32) (kafka.StoppedReplica, bool) {
 }
 
 // KeepsLostRecords reports whether the truncation guard of the minimal profile has stopped the replica. Unlike
-// [Partition.Stopped], this lasts while the partition has no leader.
+// [Partition.Stopped], this outlasts the leader epoch.
 func (p Partition) KeepsLostRecords(broker int32) bool {
-	stopped, found := p.Snapshot.States[broker].Stopped[p.PartitionID()]
-	return found && p.Snapshot.Broker(broker).Minimal && (!p.HasLeader() || stopped.LeaderEpoch == p.LeaderEpoch)
-}
-
-// StoppedFullReplicas returns the full replicas for which [Partition.KeepsLostRecords] is true. After a restart, they
-// keep the records only if an observer is in the ISR.
-func (p Partition) StoppedFullReplicas() (brokers []int32) {
-	for _, broker := range p.Replicas {
-		if p.KeepsLostRecords(broker) && !p.IsObserver(broker) {
-			brokers = append(brokers, broker)
-		}
-	}
-	return brokers
+	_, found := p.Snapshot.States[broker].Stopped[p.PartitionID()]
+	return found && broker != p.Leader && p.Snapshot.Broker(broker).Minimal
 }
 
 // HasStalledISRMember reports whether a member of the ISR is running but does not fetch.

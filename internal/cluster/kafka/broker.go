@@ -52,6 +52,8 @@ type Disks map[int32]Disk
 type Disk struct {
 	// Logs maps each partition to the size of its log.
 	Logs map[PartitionID]int64
+	// Dirs maps each partition to the absolute path of its log directory.
+	Dirs map[PartitionID]string
 	// Free lists the usable space of each directory that reports it (KIP-827).
 	Free []int64
 }
@@ -77,7 +79,7 @@ func (c *Client) disk(ctx context.Context, broker int32) (Disk, error) {
 		return Disk{}, err
 	}
 
-	disk := Disk{Logs: map[PartitionID]int64{}}
+	disk := Disk{Logs: map[PartitionID]int64{}, Dirs: map[PartitionID]string{}}
 	for _, dir := range resp.Dirs {
 		if dir.ErrorCode == 0 && dir.TotalBytes > 0 {
 			disk.Free = append(disk.Free, dir.UsableBytes)
@@ -85,7 +87,8 @@ func (c *Client) disk(ctx context.Context, broker int32) (Disk, error) {
 		for _, t := range dir.Topics {
 			for _, p := range t.Partitions {
 				if !p.IsFuture {
-					disk.Logs[PartitionID{Topic: t.Topic, Partition: p.Partition}] = p.Size
+					id := PartitionID{Topic: t.Topic, Partition: p.Partition}
+					disk.Logs[id], disk.Dirs[id] = p.Size, dir.Dir
 				}
 			}
 		}

@@ -24,6 +24,7 @@ const nodeStateKey = stateKey + ".node"
 // nodeState is what a broker reports about its patch.
 type nodeState struct {
 	patched, minimal bool
+	guarded          Value[bool]
 	// file is unknown if the broker has no observer.ids file.
 	file Value[ObserverList]
 	// problem is why the broker cannot read that file, or empty.
@@ -32,7 +33,9 @@ type nodeState struct {
 
 func parseNodeState(entries map[string]string) nodeState {
 	ids, hasFile := entries[nodeStateKey+".file"]
+	guarded, reportsGuard := entries[nodeStateKey+".guarded"]
 	return nodeState{
+		guarded: Value[bool]{Value: guarded == "true", Known: reportsGuard},
 		patched: len(entries) > 0,
 		minimal: entries[nodeStateKey+".profile"] == "minimal",
 		file:    Value[ObserverList]{Value: NewObserverList(parseIDs(strings.Trim(ids, "[]")), nil), Known: hasFile},

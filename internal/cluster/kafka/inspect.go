@@ -96,23 +96,6 @@ func (c *Client) inspect(ctx context.Context, topics []string, forReport bool) (
 	}
 }
 
-// markStopped marks the replicas that the minimal profile has stopped as diverged. The comparison of the logs can miss
-// them, for example while a promoted replica is still in the ISR, and no saved file reveals the loss.
-func (s *Snapshot) markStopped() {
-	for _, broker := range s.MinimalBrokers() {
-		for id, stopped := range s.States[broker].Stopped {
-			p := s.Partition(id.Topic, id.Partition)
-			if p == nil || p.LeaderEpoch != stopped.LeaderEpoch || !slices.Contains(p.Replicas, broker) {
-				continue
-			}
-			if l := p.addLog(broker); !l.Diverged {
-				l.Diverged = true
-				l.Common = Known(stopped.From)
-			}
-		}
-	}
-}
-
 // addLog returns the broker's entry of p.Logs, and inserts it if it is missing. That invalidates earlier results.
 func (p *Partition) addLog(broker int32) *Log {
 	i, found := slices.BinarySearchFunc(p.Logs, broker, func(l Log, id int32) int { return cmp.Compare(l.Broker, id) })
@@ -152,7 +135,7 @@ func (in *inspection) read(ctx context.Context, cluster *kmsg.MetadataResponse, 
 		return nil, errChanged
 	}
 	in.ReadStates(ctx, s)
-	s.markStopped()
+	in.compareStopped(ctx, s)
 	return s, ctx.Err()
 }
 

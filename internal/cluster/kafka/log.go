@@ -127,6 +127,9 @@ func (l Log) findEpoch(epoch int32) (int, bool) {
 	})
 }
 
+// EndOf returns the end offset of the given leader epoch and all earlier ones. It needs [Log.Epochs].
+func (l Log) EndOf(epoch int32) int64 { return l.endBefore(epoch + 1) }
+
 // endBefore returns the end offset of the epochs that precede the given one.
 func (l Log) endBefore(epoch int32) int64 {
 	if i, _ := l.findEpoch(epoch); i > 0 {

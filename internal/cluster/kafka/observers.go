@@ -55,6 +55,7 @@ func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooK
 	for _, view := range views {
 		b := s.broker(view.broker)
 		b.Minimal = view.minimal
+		b.Guarded = view.guarded
 		b.Retention = view.retention
 		b.Unpatched = view.hidden && !view.minimal
 	}

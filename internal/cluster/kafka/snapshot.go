@@ -93,6 +93,9 @@ type Broker struct {
 	Unpatched bool
 	// Minimal reports that the broker runs the minimal profile of the patch.
 	Minimal bool
+	// Guarded reports that no replica on the broker deletes committed records, whatever its role, unless an operator has
+	// given them up. Only the minimal profile reports it.
+	Guarded Value[bool]
 	// Outdated reports that the broker's observer configuration differs from the most common one.
 	Outdated bool
 	// OutdatedSettings is like Outdated, but ignores the keys in which this tool stores its own state.

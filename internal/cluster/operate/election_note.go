@@ -55,11 +55,10 @@ type LogEnd struct {
 	Fork *int64 `json:"fork,omitempty"`
 }
 
-// MayHideFork reports whether a commit with this leader epoch may be beyond an unknown Fork. The group has then read
-// from a later leader than the winner has copied from. Usually, the winner was only behind. But it may also have kept
-// lost records, which a replica forgets when it restarts.
-func (e LogEnd) MayHideFork(epoch int32) bool {
-	return e.Fork == nil && e.Offset > 0 && e.LastEpoch < epoch && epoch <= e.Epoch
+// Contradicts reports whether a commit proves that its group has read other records than the winner has at the same
+// offsets, from an unknown offset on. That happens if the winner was offline for as long as those records had a leader.
+func (e LogEnd) Contradicts(offset int64, epoch int32) bool {
+	return e.Fork == nil && 0 < offset && offset <= e.Offset && e.LastEpoch < epoch && epoch <= e.Epoch
 }
 
 // Limit returns the highest offset that a group may keep, given the leader epoch of its commit, or -1 if it has none.

@@ -131,20 +131,7 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 	}
 
 	c.notePromotionRisks(s)
-	return c, c.checkGuardIsUnused(s)
-}
-
-// checkGuardIsUnused refuses to promote an observer on which the truncation guard of a stopped full replica depends.
-func (c *Change) checkGuardIsUnused(s *kafka.Snapshot) error {
-	for p := range health.Partitions(s) {
-		isPromoted := func(b int32) bool { return p.IsObserver(b) && c.joins(p, b) }
-		if stopped := p.StoppedFullReplicas(); len(stopped) > 0 && slices.ContainsFunc(p.Replicas, isPromoted) {
-			return advice.Refusef("the leader of %s has lost records that remain on %s, and full replicas are guarded only "+
-				"while an observer is in the ISR; %s shows the next steps", p.Name(), textutil.Brokers(stopped),
-				advice.Step{Kind: advice.Status})
-		}
-	}
-	return nil
+	return c, nil
 }
 
 // notePromotionRisks says what a promotion gives up, and warns about the partitions that lose records if a promoted
@@ -168,8 +155,11 @@ func (c *Change) notePromotionRisks(s *kafka.Snapshot) {
 	}
 
 	if promotes {
-		c.note("A broker that is off the list is an ordinary replica: it has no truncation guard, its followers are not "+
-			"guarded against it, and Kafka places new topics on it. %s promotes it where needed, and keeps the list.",
+		note := "A broker that is off the list is an ordinary replica, and Kafka places new topics on it. "
+		if after := s.Observers.With(c.Updates); !s.GuardsAllReplicas() || !after.EnablesGuard() {
+			note += "It has no truncation guard, and its followers are not guarded against it. "
+		}
+		c.note("%s%s promotes it where needed, and keeps the list.", note,
 			advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: "on"}})
 	}
 	c.Notes = append(c.Notes, retentionRisks(s, isPromoted)...)
@@ -504,10 +494,13 @@ func hasReplicas(s *kafka.Snapshot, broker int32, topics []string) bool {
 // uselessNotes returns the notes that 'policy reset --invalid' deletes with the minimal profile: those that are
 // damaged, or that only a command of the full profile can act on.
 func uselessNotes(s *kafka.Snapshot) []string {
-	_, electionErr := LoadElection(s)
+	election, electionErr := LoadElection(s)
 	_, layoutErr := layout.Load(s)
 	_, promotionsErr := LoadPromotions(s)
 	candidates := []string{failbackNote, switchoverNote, "report", "settled"}
+	if election == nil {
+		candidates = append(candidates, kafka.ElectedNote)
+	}
 	for _, err := range []error{electionErr, layoutErr, promotionsErr} {
 		if damaged, ok := errors.AsType[*kafka.NoteError](err); ok {
 			candidates = append(candidates, damaged.Name)

@@ -7,6 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 )
 
@@ -62,4 +65,25 @@ func AwaitConfig(ctx context.Context, client *kafka.Client, updates kafka.Config
 		return "", nil
 	})
 	return s, err
+}
+
+// AwaitWrites waits for up to a minute until the partitions accept writes. It returns the last snapshot, and the number
+// of them that still do not, for example because a replica has much to copy.
+func AwaitWrites(
+	ctx context.Context, client *kafka.Client, partitions []kafka.PartitionID,
+) (s *kafka.Snapshot, failing int, err error) {
+	err = Await(ctx, func() (_ string, err error) {
+		if s, err = client.Snapshot(ctx); err != nil {
+			return "", err
+		}
+		isFailing := func(id kafka.PartitionID) bool { return !health.IsWritable(s, id) && s.Topic(id.Topic) != nil }
+		if failing = lo.CountBy(partitions, isFailing); failing == 0 {
+			return "", nil
+		}
+		return "the ISRs", nil
+	})
+	if errors.Is(err, ErrTimeout) {
+		err = nil
+	}
+	return s, failing, err
 }

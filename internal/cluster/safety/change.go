@@ -17,6 +17,8 @@ type change struct {
 	before, after kafka.ListSetting
 	// repairsList is set if the plan replaces an invalid list, under which any replica may have been an observer.
 	repairsList bool
+	// guardsAll is set if the brokers guard replicas of either role, both before and after the plan.
+	guardsAll bool
 	// reassigned is set if the plan has an assignment or a cancellation.
 	reassigned bool
 	// remaining is the resulting assignment.
@@ -34,6 +36,7 @@ func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 	repairsList := slices.ContainsFunc(lo.Without(s.Observers.Ambiguous, after.Ambiguous...), func(key string) bool {
 		return kafka.SettingOf(key) != kafka.SettingPromotion
 	})
+	guardsAll := s.GuardsAllReplicas() && after.EnablesGuard()
 	assignments := map[kafka.PartitionID][]int32{}
 	for _, a := range plan.Assignments {
 		assignments[a.PartitionID] = a.Replicas
@@ -52,6 +55,7 @@ func changes(s *kafka.Snapshot, plan Plan) iter.Seq[change] {
 				before:      p.Settings().List,
 				after:       after.Of(p.Topic.Name).List,
 				repairsList: repairsList,
+				guardsAll:   guardsAll,
 				reassigned:  reassigned,
 				elected:     elected[p.PartitionID()],
 			}
@@ -93,12 +97,12 @@ func (c change) fullAfter(broker int32) bool {
 	return c.unlisted(broker) || !slices.ContainsFunc(c.remaining, staysFull)
 }
 
-// removesGuard reports whether the plan may turn an observer into a full replica. Unlike an observer, a full replica
-// truncates any records that its leader lacks.
+// removesGuard reports whether the plan may turn an observer into a full replica that truncates any records
+// that its leader lacks.
 func (c change) removesGuard(broker int32) bool {
 	host := c.Snapshot.Broker(broker)
 	switch {
-	case !c.fullAfter(broker):
+	case c.guardsAll || !c.fullAfter(broker):
 		return false
 	case c.TreatsAsObserver(broker) || c.repairsList:
 		return true

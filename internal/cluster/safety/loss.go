@@ -17,7 +17,7 @@ import (
 type Effect string
 
 // The effects. Their values are used in messages, after "this would". The truncation guard is the part of the patch
-// that keeps an observer from truncating records that its leader lacks.
+// that keeps a replica from truncating records that its leader lacks.
 const (
 	Deleted   Effect = "delete the replica"
 	Truncated Effect = "truncate its log"

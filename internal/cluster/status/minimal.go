@@ -8,6 +8,8 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/loss"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/textutil"
@@ -34,15 +36,24 @@ func checkSettingsIgnored(f *facts) *Finding {
 	return finding.advise(advice.ResetInvalid, advice.Targets{}, advice.Forecast{Effect: advice.DeletesInvalidKeys})
 }
 
-// stoppedFullReplicas returns the brokers of [health.Partition.StoppedFullReplicas].
-func (f *facts) stoppedFullReplicas() (brokers []int32) {
-	if len(f.divergence.restore) == 0 { // saves a pass over all partitions
+// checkGuardMissing finds the brokers on which the advice for lost records is not safe.
+func checkGuardMissing(f *facts) *Finding {
+	s := f.snapshot
+	brokers := s.BrokersWhere(func(b kafka.Broker) bool { return b.Minimal && !b.Guarded.Value })
+	if len(brokers) == 0 || !s.Observers.EnablesGuard() {
 		return nil
 	}
-	for p := range health.Partitions(f.snapshot) {
-		brokers = sortedUnion(brokers, p.StoppedFullReplicas())
+	return (&Finding{Nodes: brokers}).explain("The full replicas on %s can delete committed records that a leader has "+
+		"lost. Install the current jars there, and check the observer.ids file if you use one.", textutil.Brokers(brokers))
+}
+
+// checkAcceptanceOpen reports the decisions that accept-loss has not removed yet.
+func checkAcceptanceOpen(f *facts) *Finding {
+	if !loss.IsUnfinished(f.snapshot) || f.hasDiverged() {
+		return nil
 	}
-	return brokers
+	finding := (&Finding{}).explain("The replicas of an accepted loss have resumed, but the decision is still stored.")
+	return finding.advise(advice.AcceptTheLoss, advice.Targets{}, advice.Forecast{Effect: advice.RemovesDecisions})
 }
 
 // adviseElection adds the advice for partitions without a leader. others are their offline replicas that Kafka would

@@ -189,13 +189,10 @@ func (f *facts) outage() triage.Outage {
 	}
 }
 
-// restartSteps returns a step to restart each broker. If a restart would lose the controller quorum or records, the
+// restartSteps returns a step to restart each broker. If a restart would lose the controller quorum, the
 // step is to check the broker's server log instead.
 func (f *facts) restartSteps(brokers []int32, condition advice.Condition) []advice.Step {
 	return lo.Map(brokers, func(id int32, _ int) advice.Step {
-		if slices.Contains(f.stoppedFullReplicas(), id) {
-			return advice.Step{Kind: advice.CheckServerLog, Targets: onBrokers(id)}
-		}
 		if f.quorumNeeds(id) {
 			forecast := advice.Forecast{Effect: advice.AvoidsQuorumLoss}
 			return advice.Step{Kind: advice.CheckServerLog, Targets: onBrokers(id), Forecast: forecast}

@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/loss"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/triage"
 )
@@ -18,7 +19,7 @@ import (
 //
 //  1. Start all offline replicas, because any of them may have the best log.
 //  2. Stop the replicas that follow the leader, and elect the best log. That is the first choice only if nothing else
-//     is lost by it.
+//     is lost by it. The alternative is to accept the loss.
 
 var chooseLog = advice.Step{Kind: advice.HelpRunbook, Forecast: advice.Forecast{Effect: advice.RecoversByHand}}
 
@@ -37,6 +38,11 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure) {
 	repair := func(step advice.Step) {
 		alternatives = append(alternatives, advice.Procedure{Goal: advice.Repair, Steps: []advice.Step{step}})
 	}
+	acceptance, canAccept := acceptLoss(s)
+	if canAccept && acceptance.Forecast.Lossless {
+		repair(acceptance)
+		return alternatives
+	}
 	start, isAnyOffline := startReplicas(s)
 	election, isPossible := electKeptLogs(s, affected)
 	isHalfway := isPossible && election.Steps[0].Kind == advice.Elect
@@ -48,17 +54,41 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure) {
 		}
 		repair(resume)
 	case isPossible && election.Goal == advice.KeepLostRecords && !isAnyOffline:
-		return []advice.Procedure{election}
+		alternatives = append(alternatives, election)
 	}
 	if isAnyOffline {
 		repair(start)
 	}
-	repair(chooseLog)
-	if isPossible && !isHalfway {
-		election.Goal = advice.RestoreOffsets
-		alternatives = append(alternatives, election)
+	if isHalfway || isAnyOffline || len(alternatives) == 0 {
+		repair(chooseLog)
+		if isPossible && !isHalfway {
+			election.Goal = advice.RestoreOffsets
+			alternatives = append(alternatives, election)
+		}
+	}
+	if canAccept {
+		alternatives = append(alternatives, advice.Procedure{Goal: advice.AcceptLoss, Steps: []advice.Step{acceptance}})
 	}
 	return alternatives
+}
+
+// acceptLoss returns the step that lets the stopped replicas follow their leaders, if any of them can.
+func acceptLoss(s *kafka.Snapshot) (step advice.Step, isPossible bool) {
+	plan, refusal := loss.NewPlan(s, nil)
+	step = advice.Step{Kind: advice.AcceptTheLoss, Forecast: advice.Forecast{Effect: advice.GivesUpLostRecords}}
+	if !plan.Deletes() {
+		step.Forecast = advice.Forecast{Effect: advice.ResumesReplicas, Lossless: true}
+	}
+	return step, refusal == nil && len(plan.Replicas) > 0
+}
+
+// mayBeCompaction reports whether a stopped replica's last epoch is merely missing from the leader's log. Compaction
+// leaves that picture, and the guard allows for it only while a topic is compacted.
+func mayBeCompaction(r fault) bool {
+	log, leader := r.partition.Log(r.broker), r.partition.Log(r.partition.Leader)
+	return r.partition.KeepsLostRecords(r.broker) && log.LastEpoch.Known && leader.LastEpoch.Known &&
+		log.Common.Value < log.End.Value && leader.EndOf(log.LastEpoch.Value) >= log.Watermark &&
+		!r.partition.Snapshot.RetentionOf(r.partition.Topic, r.broker).Value.Compacts
 }
 
 func keepsLostRecords(p health.Partition) bool {
@@ -66,32 +96,21 @@ func keepsLostRecords(p health.Partition) bool {
 }
 
 // startReplicas returns the step that starts offline replicas, if there are any, of the partitions that have lost
-// records or have no leader. A full replica is guarded only while an observer is in the ISR, so it waits for the
-// observers and the last leaders. Its broker also starts in all other partitions, where a loss may still be hidden, so
-// the step always asks for copies.
+// records or have no leader.
 func startReplicas(s *kafka.Snapshot) (step advice.Step, found bool) {
-	var offline, unguarded, mayLead []int32
+	var offline, mayLead []int32
 	for p := range health.Partitions(s) {
 		if !p.HasLeader() {
 			mayLead = lo.Union(mayLead, p.LastInSync())
 		} else if !keepsLostRecords(p) {
 			continue
 		}
-		guardsAll := p.HasLeader() && slices.ContainsFunc(p.ISR, p.IsObserver)
-		for _, id := range lo.Filter(p.Replicas, func(id int32, _ int) bool { return p.IsOffline(id) }) {
-			offline = insert(offline, id)
-			if !guardsAll && !p.IsObserver(id) && (p.HasLeader() || !slices.Contains(p.LastInSync(), id)) {
-				unguarded = insert(unguarded, id)
-			}
-		}
+		offline = sortedUnion(offline, lo.Filter(p.Replicas, func(id int32, _ int) bool { return p.IsOffline(id) }))
 	}
 
 	step = advice.Step{Kind: advice.StartBrokers, Targets: onBrokers(offline...)}
-	step.Forecast = advice.Forecast{Condition: advice.AfterCopyingAllLogs, Effect: advice.AllowsComparison}
-	if first := lo.Without(offline, unguarded...); len(first) > 0 {
-		step.Targets.Brokers = first
-	}
-	step.Forecast.LosslessIfDisksIntact = lo.Some(step.Targets.Brokers, mayLead) && !triage.LastLeaderHasCrashed(s)
+	step.Forecast.Effect = advice.AllowsComparison
+	step.Forecast.LosslessIfDisksIntact = lo.Some(offline, mayLead) && !triage.LastLeaderHasCrashed(s)
 	return step, len(offline) > 0
 }
 
@@ -110,12 +129,9 @@ func electKeptLogs(s *kafka.Snapshot, partitions []health.Partition) (_ advice.P
 	}
 
 	// The other partitions of the stopped brokers are not elected, because they get their leaders back without a loss.
-	// Those that have no leader even now are, because an observer that leaves the list is no longer guarded there.
 	var selection operate.Selector
-	for p := range health.Partitions(s) {
-		if keepsLostRecords(p) || len(stop) > 0 && !p.HasLeader() {
-			selection = append(selection, operate.PartitionArgument(p.PartitionID()))
-		}
+	for _, p := range partitions {
+		selection = append(selection, operate.PartitionArgument(p.PartitionID()))
 	}
 	step.Targets.Partitions = selection.Shortened(s)
 
@@ -125,9 +141,6 @@ func electKeptLogs(s *kafka.Snapshot, partitions []health.Partition) (_ advice.P
 	}
 	for _, e := range plan.Elections {
 		p, _ := health.Find(s, e.PartitionID)
-		if !keepsLostRecords(p) {
-			election.Goal = advice.RestoreOffsets
-		}
 		for _, l := range p.Logs {
 			isLost := slices.Contains(stop, l.Broker) && l.CommonEnd(e.Logs[0]) != l.End
 			if isLost && (p.KeepsLostRecords(l.Broker) || !p.HasLeader()) {

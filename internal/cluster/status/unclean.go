@@ -45,13 +45,13 @@ func mayHaveUncleanLeader(p health.Partition) bool {
 }
 
 // copyLogsFirst adds a condition to the steps that start a broker which may then delete the last copy of records. That
-// is a broker of [checkElectionSuspect] or, with the minimal profile, any broker while a leader has lost records.
+// is a broker of [checkElectionSuspect] or, while a leader has lost records, any broker if some are not guarded.
 func copyLogsFirst(f *facts, findings Findings, steps []advice.Step) {
 	suspect, _ := lo.Find(findings, func(finding Finding) bool { return finding.ID == electionSuspect })
 	for i, step := range steps {
 		switch {
 		case step.Kind != advice.StartBrokers || step.Forecast.Condition != "":
-		case f.minimal && f.hasDiverged() && !f.divergence.mayBeRoutine && steps[0].Kind != advice.StopBrokers:
+		case len(f.divergence.restore) > 0 && !f.snapshot.GuardsAllReplicas() && steps[0].Kind != advice.StopBrokers:
 			steps[i].Forecast.Condition = advice.AfterCopyingAllLogs
 		case lo.Some(step.Targets.Brokers, suspect.Nodes):
 			steps[i].Forecast.Condition = advice.AfterCopyingOwnLogs

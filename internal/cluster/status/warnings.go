@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/textutil"
@@ -32,12 +30,8 @@ func warnings(f *facts, advised []advice.Step) []string {
 			plural(len(f.lastInSync), "an empty disk", "empty disks"), f.leaderless())
 	}
 	isDivergedObserver := func(r fault) bool { return isDiverged(r) && r.observer }
-	if ids := brokersOf(f.faultsWhere(isDivergedObserver)); len(ids) > 0 {
+	if ids := brokersOf(f.faultsWhere(isDivergedObserver)); len(ids) > 0 && !f.snapshot.GuardsAllReplicas() {
 		warn("Do not promote observer %s while the leaders run: it would truncate the records that they lack.", anyOf(ids))
-	}
-	keepsRunning := func(id int32, _ int) bool { return !advisesRestart(advised, id) }
-	if ids := lo.Filter(f.stoppedFullReplicas(), keepsRunning); len(ids) > 0 {
-		warn("Do not restart broker %s: it could truncate the records that the leaders lack.", anyOf(ids))
 	}
 	if len(f.Quorum.offline()) > 0 && health.SpareVoters(f.snapshot.Quorum) <= 0 {
 		warn("Do not stop another controller: the quorum would be lost.")

@@ -58,13 +58,6 @@ func (o Outage) StartSteps() []advice.Step {
 		return nil
 	}
 
-	// Observers that are alone in an ISR may have lost records, which any of the offline replicas may have. On the
-	// minimal profile, those are guarded only if they return before the observers have left the ISR.
-	for p := range health.Partitions(o.Snapshot) {
-		if p.HasLeader() && lo.EveryBy(p.ISR, p.IsObserver) && isMinimal {
-			start = lo.Intersect(offline, lo.Union(start, p.Replicas))
-		}
-	}
 	slices.Sort(start)
 
 	forecast := advice.Forecast{Condition: o.Recovery.StartCondition(), WritesResume: impact.Resumes}
@@ -86,7 +79,7 @@ func (o Outage) StartSteps() []advice.Step {
 		forecast.UncleanElection = forecast.UncleanElection && (!isMinimal || lo.Some(start, stale))
 		forecast.LosslessIfDisksIntact = !forecast.UncleanElection
 		if isMinimal && LastLeaderHasCrashed(o.Snapshot) {
-			forecast.LosslessIfDisksIntact, forecast.Condition = false, advice.AfterCopyingAllLogs
+			forecast.LosslessIfDisksIntact = false
 		}
 	}
 	return []advice.Step{{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: start}, Forecast: forecast}}

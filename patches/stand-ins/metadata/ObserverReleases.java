@@ -37,8 +37,9 @@ final class ObserverReleases {
             winner = entry.group(4);
         }
 
-        boolean appliesUnder(int leaderId) {
-            return winner == null || winner.equals(":" + leaderId);
+        /** A winner that has more than it had in the plan was not elected, but has caught up with an old leader. */
+        boolean hasTakenPlace(int leaderId, long leaderEnd) {
+            return winner == null || winner.equals(":" + leaderId) && leaderEnd <= end;
         }
     }
 

@@ -158,7 +158,7 @@ public final class ObserverTruncationGuard {
      */
     private long electedEnd(int leaderId, long leaderEnd, long from) {
         return ObserverReleases.current().electionsOf(log.partition()).stream()
-            .filter(election -> log.lastEpoch() <= election.epoch && election.appliesUnder(leaderId))
+            .filter(election -> log.lastEpoch() <= election.epoch && election.hasTakenPlace(leaderId, leaderEnd))
             .filter(election -> leaderEnd >= election.end || isStopped() && from == log.endOffset())
             .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
             .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);

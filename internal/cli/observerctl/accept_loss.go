@@ -1,0 +1,168 @@
+package observerctl
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
+	"observer-patch/internal/cli/observerctl/cmdutil"
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/coordinator"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/loss"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// AcceptLossOutcome is what accept-loss prints with -o json.
+type AcceptLossOutcome struct {
+	cmdutil.Outcome
+	// Replicas has an entry for each stopped replica of the selected partitions.
+	Replicas []loss.Replica `json:"replicas,omitempty"`
+	loss.Result
+}
+
+type acceptLossOptions struct {
+	cmdutil.Changer
+	outcome AcceptLossOutcome
+}
+
+// NewAcceptLoss returns the accept-loss command.
+func NewAcceptLoss(env *cmdutil.Env) *cobra.Command {
+	var o acceptLossOptions
+	cmd := &cobra.Command{
+		Use:   "accept-loss [TOPIC[:PARTITION]]...",
+		Short: "Give up records that a leader has lost, so that the stopped replicas follow it again",
+		Long: `A replica stops instead of deleting committed records that its leader lacks. This command shows, for each
+stopped replica, which offsets it will delete and which directory has them. To restore those records instead, follow
+'observerctl status'.
+
+After you confirm, it rewinds the stopped groups that may have read the records, and lets the replicas follow their
+leaders. No broker restarts. The decision covers only these replicas under their present leaders.
+
+It exits with 1 if a replica stays stopped, if it could not rewind a group, or if writes still fail. If it is
+interrupted, run it again. With the full profile, use 'observerctl salvage'.
+
+Requires ALTER_CONFIGS on the cluster, READ on all groups, and the ACLs of 'observerctl status'.`,
+		Example: `  observerctl accept-loss --dry-run
+  observerctl accept-loss orders:0 payments`,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			o.outcome.Outcome, err = o.Perform(env, func(env *cmdutil.Env) error { return o.run(cmd.Context(), env, args) })
+			_, encodeErr := o.Format.EncodeJSON(env.Out, o.outcome)
+			return cmp.Or(err, encodeErr)
+		},
+	}
+	o.AddFlags(cmd)
+	return cmd
+}
+
+func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection []string) error {
+	client, s, err := o.ConnectIf(ctx, env, operate.CheckPatch)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	if len(s.MinimalBrokers()) == 0 && len(s.FullPatchBrokers()) > 0 {
+		return advice.Refusef("the full profile saves lost records before it deletes them; use %s",
+			advice.Step{Kind: advice.Salvage})
+	}
+
+	plan, err := loss.NewPlan(s, selection)
+	if err == nil && plan.IsEmpty() {
+		return o.reportNothing(ctx, env, client, s)
+	}
+	if err == nil {
+		plan.ReadDetails(ctx, client)
+	}
+	o.outcome.Replicas, o.outcome.Rewinds = slices.Concat(plan.Replicas, plan.Blocked), plan.Rewinds
+	if err != nil {
+		return err
+	}
+
+	steps := plan.Steps(client, &o.outcome.Result)
+	steps.Show = func() error { return o.printPlan(env, plan) }
+	done, err := o.Runner.Run(ctx, client, s, steps)
+	if err != nil && o.Runner.Confirmed {
+		_, _ = o.printGroups(env) // they were rewound before the failure, and a second run will not list them
+		return fmt.Errorf("%w; run the same command again to finish", operate.Interruption(err))
+	}
+	if !done {
+		return err
+	}
+	return o.printResult(env, plan)
+}
+
+// reportNothing succeeds only if every stopped replica would have been seen.
+func (o *acceptLossOptions) reportNothing(
+	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot,
+) error {
+	if silent := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !s.States[b.ID].Answered }); len(silent) > 0 {
+		return errkind.Refused.Errorf("the stopped replicas of %s cannot be read: %s", textutil.Brokers(silent),
+			cmp.Or(s.States[silent[0]].Problem, "the broker does not respond"))
+	}
+	fmt.Fprintln(env.Out, "nothing to accept: no running broker has a stopped replica of these partitions")
+	return o.Runner.CheckPermissions(ctx, client, kafka.ToSeeAllTopics()) // Kafka hides the other topics
+}
+
+func (o *acceptLossOptions) printPlan(env *cmdutil.Env, plan *loss.Plan) error {
+	if len(o.outcome.Replicas) == 0 {
+		return nil
+	}
+	header := table.Row{"partition", "broker", "deletes offsets", "directory"}
+	err := cmdutil.PrintRows(env, true, o.outcome.Replicas, header, func(r loss.Replica) table.Row {
+		deletes := fmt.Sprintf("%d to %d", r.From, r.Until-1)
+		if r.Problem != "" {
+			deletes = "stays stopped: " + r.Problem
+		} else if r.From == r.Until {
+			deletes = "none"
+		}
+		return table.Row{r.PartitionID, r.Broker, deletes, textutil.Sanitize(r.Directory)}
+	})
+	return cmp.Or(err, printRewinds(env, plan.Rewinds, "to be rewound"))
+}
+
+func (o *acceptLossOptions) printResult(env *cmdutil.Env, plan *loss.Plan) error {
+	needsAttention, err := o.printGroups(env)
+	if len(plan.Replicas) > 0 {
+		fmt.Fprintf(env.Out, "%s resumed\n", textutil.Count(len(plan.Replicas), "replica"))
+	}
+	if len(plan.Blocked) > 0 {
+		fmt.Fprintf(env.Out, "still stopped: %s\n", textutil.Count(len(plan.Blocked), "replica"))
+	}
+	if o.outcome.Failing > 0 {
+		fmt.Fprintf(env.Out, "writes still fail on %s\n", textutil.Count(o.outcome.Failing, "partition"))
+	}
+	if len(plan.Blocked)+o.outcome.Failing > 0 {
+		fmt.Fprintf(env.Out, "%s shows the next steps.\n", o.Quote(advice.Status))
+		needsAttention = true
+	}
+	if needsAttention {
+		return cmp.Or(err, cli.ErrReported)
+	}
+	return err
+}
+
+// printGroups prints the rewinds, and reports whether a group may still skip records.
+func (o *acceptLossOptions) printGroups(env *cmdutil.Env) (needsAttention bool, err error) {
+	r := &o.outcome.Result
+	err = printRewinds(env, r.Rewinds, "rewound")
+	failed := coordinator.FailedGroups(r.Rewinds)
+	if len(failed) > 0 {
+		fmt.Fprintf(env.Out, "These groups were not rewound, and may skip new records: %s. Stop their consumers, and set "+
+			"the new commits above with kafka-consumer-groups.sh --reset-offsets.\n",
+			textutil.Sanitize(textutil.JoinAnd(failed)))
+	}
+	if len(r.Unchecked) > 0 {
+		names := lo.Map(r.Unchecked, func(id kafka.PartitionID, _ int) string { return id.String() })
+		fmt.Fprintf(env.Out, "The groups of %s were not checked, because their coordinators reject writes. Reset each "+
+			"group that has read deleted records to the first deleted offset.\n", textutil.JoinFirst(names))
+	}
+	return len(failed)+len(r.Unchecked) > 0, err
+}

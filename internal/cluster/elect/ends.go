@@ -1,0 +1,81 @@
+package elect
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/triage"
+)
+
+// electedEnds holds the entries that let replicas follow the elected leaders. A partition has one for each of its
+// elections, because a replica can miss several of them.
+type electedEnds map[partitionKey][]kafka.ElectedEnd
+
+type partitionKey struct {
+	topicID   string
+	partition int32
+}
+
+// loadElectedEnds returns the stored entries, and settles those of an earlier run that was interrupted. It also adds
+// the elections of a note that has no entries, as in the first format.
+func loadElectedEnds(s *kafka.Snapshot, note *operate.Election) electedEnds {
+	ends := electedEnds{}
+	topics := lo.SliceToMap(s.Topics, func(t kafka.Topic) (string, string) { return t.EncodedID(), t.Name })
+	stored := s.Observers.ElectedEnds()
+	for _, end := range stored {
+		leader := s.LeaderOf(kafka.PartitionID{Topic: topics[end.TopicID], Partition: end.Partition})
+		if end.Winner == kafka.Known(leader) {
+			end.Winner = kafka.Value[int32]{}
+		}
+		if isOvertaken := end.Winner.Known && leader != kafka.None; !isOvertaken {
+			key := partitionKey{end.TopicID, end.Partition}
+			ends[key] = append(ends[key], end)
+		}
+	}
+
+	for _, end := range note.Ends {
+		if len(stored) == 0 && (note.Elected || s.LeaderOf(end.PartitionID) != kafka.None) {
+			ends.confirm(s, end)
+		}
+	}
+	return ends
+}
+
+func (ends electedEnds) list() []kafka.ElectedEnd {
+	return slices.Concat(slices.Collect(maps.Values(ends))...)
+}
+
+// entry returns a partition's entry for an epoch, which it adds if necessary. It also returns all of its entries.
+func (ends electedEnds) entry(t *kafka.Topic, partition, epoch int32) (*kafka.ElectedEnd, []kafka.ElectedEnd) {
+	key := partitionKey{t.EncodedID(), partition}
+	i := slices.IndexFunc(ends[key], func(e kafka.ElectedEnd) bool { return e.Epoch == epoch })
+	if i < 0 {
+		i = len(ends[key])
+		added := kafka.ElectedEnd{TopicID: key.topicID, Partition: partition, EpochEnd: kafka.EpochEnd{Epoch: epoch}}
+		ends[key] = append(ends[key], added)
+	}
+	return &ends[key][i], ends[key]
+}
+
+// add records a planned election. It applies only under its winner, because an old leader may return first.
+func (ends electedEnds) add(s *kafka.Snapshot, e triage.Election) {
+	winner := e.Logs[0]
+	own, all := ends.entry(s.Topic(e.Topic), e.Partition, s.Partition(e.Topic, e.Partition).LeaderEpoch)
+	// The winner may have records that an earlier election has given up. They are valid again.
+	for i := range all {
+		all[i].End = max(all[i].End, winner.EndOf(all[i].Epoch))
+	}
+	own.End, own.Winner = winner.End.Value, kafka.Known(e.Leader)
+}
+
+// confirm makes an election that has taken place apply under every leader.
+func (ends electedEnds) confirm(s *kafka.Snapshot, end operate.LogEnd) {
+	if t := s.Topic(end.Topic); t != nil {
+		own, _ := ends.entry(t, end.Partition, end.Epoch)
+		own.End, own.Winner = max(own.End, end.Offset), kafka.Value[int32]{}
+	}
+}

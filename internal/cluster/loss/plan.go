@@ -1,0 +1,156 @@
+// Package loss gives up the records that leaders have lost, on the minimal profile. The replicas that have stopped to
+// keep those records then delete them, and follow their leaders again.
+package loss
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"path"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/coordinator"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// Replica is a stopped replica.
+type Replica struct {
+	kafka.PartitionID
+	Broker int32 `json:"broker"`
+	// The embedded range holds the offsets that the replica deletes. It is empty if the leader has all of its records.
+	kafka.OffsetRange
+	// Directory is the partition's directory on the broker's host.
+	Directory string `json:"directory,omitempty"`
+	// Problem is why the replica stays stopped. It is empty if it does not.
+	Problem string `json:"problem,omitempty"`
+
+	approval kafka.TruncationApproval
+	// lastEpoch is the leader epoch of its last record.
+	lastEpoch int32
+}
+
+// Plan is what one run of 'observerctl accept-loss' does.
+type Plan struct {
+	// Replicas will follow their leaders. Blocked lists the selected replicas that cannot.
+	Replicas, Blocked []Replica
+	// Rewinds is a preview, because the groups can commit until the plan runs.
+	Rewinds []coordinator.Rewind
+
+	s *kafka.Snapshot
+}
+
+// NewPlan plans to give up the lost records of the selected partitions. The snapshot must come from
+// [kafka.Client.Inspect]. It returns an [errkind.Refused] error if none of the stopped replicas can follow a leader, or
+// if the groups could not be rewound because of a partition that is not selected.
+func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
+	plan := &Plan{s: s}
+	if err := cmp.Or(selection.Validate(s), operate.CheckTopics(s, nil)); err != nil {
+		return plan, err
+	}
+
+	var omittedCoordinators []string
+	for p := range health.Partitions(s) {
+		for _, broker := range p.Replicas {
+			switch {
+			case !p.KeepsLostRecords(broker):
+			case selection.Selects(p):
+				plan.add(p, broker)
+			case p.Topic.Name == coordinator.OffsetsTopic && p.State() != health.Writable:
+				omittedCoordinators = append(omittedCoordinators, p.Name())
+			}
+		}
+	}
+
+	switch {
+	case len(plan.Replicas) == 0 && len(plan.Blocked) > 0:
+		first := plan.Blocked[0]
+		return plan, advice.Refusef("the replica of %s on broker %d cannot follow a leader: %s; %s shows the next steps",
+			first.PartitionID, first.Broker, first.Problem, advice.Step{Kind: advice.Status})
+	case plan.Deletes() && len(omittedCoordinators) > 0:
+		return plan, errkind.Refused.Errorf("groups cannot be rewound while %s has stopped replicas; add %s to the "+
+			"arguments, or restore its records first", textutil.JoinFirst(slices.Compact(omittedCoordinators)),
+			coordinator.OffsetsTopic)
+	}
+	return plan, nil
+}
+
+func (plan *Plan) add(p health.Partition, broker int32) {
+	log := p.Log(broker)
+	r := Replica{
+		PartitionID: p.PartitionID(),
+		Broker:      broker,
+		lastEpoch:   log.LastEpoch.Value,
+		approval: kafka.TruncationApproval{
+			Broker: broker, TopicID: p.Topic.ID, Partition: p.ID, LeaderEpoch: p.LeaderEpoch,
+		},
+	}
+
+	switch leader := p.Log(p.Leader); {
+	case !p.HasLeader():
+		r.Problem = "the partition has no leader"
+	case !plan.s.Broker(broker).Guarded.Known:
+		r.Problem = "the broker needs newer jars"
+	case p.Topic.ID == [16]byte{}:
+		r.Problem = "the topic has no ID, which needs inter.broker.protocol.version 2.8"
+	case !log.LastEpoch.Known || !leader.LastEpoch.Known:
+		r.Problem = fmt.Sprintf("the logs cannot be compared (%s)", cmp.Or(log.Problem, leader.Problem))
+	}
+	if r.Problem != "" {
+		plan.Blocked = append(plan.Blocked, r)
+		return
+	}
+
+	r.Until = log.End.Value
+	r.From = min(max(log.Common.Value, log.Start.Value), r.Until)
+	plan.Replicas = append(plan.Replicas, r)
+}
+
+// Deletes reports whether a replica has records that its leader lacks.
+func (plan *Plan) Deletes() bool {
+	return slices.ContainsFunc(plan.Replicas, func(r Replica) bool { return r.From < r.Until })
+}
+
+// IsEmpty reports whether no selected replica is stopped, and no earlier run has left its decisions behind.
+func (plan *Plan) IsEmpty() bool { return len(plan.Replicas) == 0 && !IsUnfinished(plan.s) }
+
+// IsUnfinished reports whether a run has stored decisions, and has not removed them yet.
+func IsUnfinished(s *kafka.Snapshot) bool {
+	return len(s.Observers.NoteConfigs(kafka.AcceptedNote)) > 0
+}
+
+// ReadDetails fills in the directories, and the preview of the rewinds. It omits whatever cannot be read, because the
+// runner reports missing permissions.
+func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) {
+	disks := client.Disks(ctx, plan.s)
+	for i, r := range plan.Replicas {
+		if dir, found := disks[r.Broker].Dirs[r.PartitionID]; found {
+			plan.Replicas[i].Directory = path.Join(dir, r.String())
+		}
+	}
+	if plan.Deletes() {
+		plan.Rewinds, _ = coordinator.New(client, plan.s).FindRewinds(ctx, plan.limit())
+	}
+}
+
+// limit moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit
+// has a later leader epoch than these records.
+func (plan *Plan) limit() coordinator.Limit {
+	replicas := lo.GroupBy(plan.Replicas, func(r Replica) kafka.PartitionID { return r.PartitionID })
+	return func(key coordinator.Key, commit coordinator.Commit) int64 {
+		limit := int64(math.MaxInt64)
+		for _, r := range replicas[key.PartitionID] {
+			if r.From < r.Until {
+				limit = min(limit, operate.LogEnd{Offset: r.From, Epoch: r.lastEpoch}.Limit(commit.LeaderEpoch))
+			}
+		}
+		return limit
+	}
+}

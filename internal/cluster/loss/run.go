@@ -1,0 +1,135 @@
+package loss
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/coordinator"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/textutil"
+)
+
+// approvalsAtOnce keeps the stored decisions well below ZooKeeper's limit of one megabyte.
+const approvalsAtOnce = 5000
+
+// Result is what a run has done to the groups, and what it has found afterwards.
+type Result struct {
+	Rewinds []coordinator.Rewind `json:"rewinds,omitempty"`
+	// Unchecked lists the partitions of __consumer_offsets whose groups could not be checked, because they reject writes.
+	Unchecked []kafka.PartitionID `json:"unchecked,omitempty"`
+	// Failing counts the plan's partitions that still reject writes.
+	Failing int `json:"failing"`
+}
+
+// Steps returns the plan for an [operate.Runner]. Its steps fill in result.
+//
+// Only the stopped replicas know which offsets are deleted, so the groups are rewound before those replicas resume.
+// A repeated run could not do it afterwards. The replicas of the coordinators come first, as a rewind is a write.
+func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
+	steps := &operate.Plan{Question: "Let these replicas follow their leaders?", Needs: operate.NeedsToConfigure(nil)}
+	coordinators, others := lo.FilterReject(plan.Replicas, func(r Replica, _ int) bool {
+		return r.Topic == coordinator.OffsetsTopic
+	})
+	if len(plan.Replicas) == 0 {
+		steps.Question = "Remove the decisions of an earlier run?"
+	}
+
+	if len(coordinators) > 0 {
+		steps.Add("resume the replicas of the coordinators", func(ctx context.Context) error {
+			return resume(ctx, client, coordinators)
+		})
+	}
+	if plan.Deletes() {
+		steps.Question = "Delete these records for good?"
+		steps.Risks = []string{"These records were committed, and no leader has them. Copy the directories first if you " +
+			"need them. Stop the consumers too, because a group with members cannot be rewound."}
+		topics := lo.Uniq(lo.Map(others, func(r Replica, _ int) string { return r.Topic }))
+		steps.Needs = slices.Concat(steps.Needs, kafka.OnTopics(topics, kafka.OpRead), kafka.ToReadGroups(kafka.Wildcard))
+		steps.Add("rewind the groups", func(ctx context.Context) error {
+			s, _, err := safety.AwaitWrites(ctx, client, partitionsOf(coordinators))
+			if err != nil {
+				return err
+			}
+			c := coordinator.New(client, s)
+			result.Unchecked = c.Unwritable()
+			result.Rewinds, err = c.RewindGroups(ctx, plan.limit())
+			return err
+		})
+	}
+	if len(others) > 0 {
+		steps.Add("resume the replicas", func(ctx context.Context) error { return resume(ctx, client, others) })
+	}
+	steps.Add("remove the decisions", func(ctx context.Context) error { return store(ctx, client, nil) })
+	steps.Add("wait for the ISRs", func(ctx context.Context) (err error) {
+		_, result.Failing, err = safety.AwaitWrites(ctx, client, partitionsOf(plan.Replicas))
+		return err
+	})
+	return steps
+}
+
+func partitionsOf(replicas []Replica) []kafka.PartitionID {
+	return lo.Uniq(lo.Map(replicas, func(r Replica, _ int) kafka.PartitionID { return r.PartitionID }))
+}
+
+// resume stores the decisions, and waits until the replicas are no longer stopped.
+func resume(ctx context.Context, client *kafka.Client, replicas []Replica) error {
+	for batch := range slices.Chunk(replicas, approvalsAtOnce) {
+		approvals := lo.Map(batch, func(r Replica, _ int) kafka.TruncationApproval { return r.approval })
+		if err := store(ctx, client, approvals); err != nil {
+			return err
+		}
+		if err := safety.Await(ctx, func() (string, error) { return stillStopped(ctx, client, batch) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stillStopped describes the replicas that are not known to have resumed. It fails once all of them have another leader
+// epoch than the one that their decision covers.
+func stillStopped(ctx context.Context, client *kafka.Client, replicas []Replica) (string, error) {
+	brokers := lo.Uniq(lo.Map(replicas, func(r Replica, _ int) int32 { return r.Broker }))
+	states := kafka.AskEach(brokers, func(id int32) kafka.BrokerState { return client.State(ctx, id) })
+
+	var waiting, overtaken []string
+	for _, r := range replicas {
+		name := fmt.Sprintf("%s on broker %d", r.PartitionID, r.Broker)
+		switch stopped, isStopped := states[r.Broker].Stopped[r.PartitionID]; {
+		case isStopped && stopped.LeaderEpoch > r.approval.LeaderEpoch:
+			overtaken = append(overtaken, name)
+		case isStopped || !states[r.Broker].Answered:
+			waiting = append(waiting, name)
+		}
+	}
+
+	switch {
+	case len(waiting) > 0:
+		return textutil.JoinFirst(waiting) + " to resume", nil
+	case len(overtaken) > 0:
+		return "", fmt.Errorf("the leader has changed since the plan, so %s is still stopped",
+			textutil.JoinFirst(overtaken))
+	}
+	return "", nil
+}
+
+// store replaces the stored decisions, and waits until the brokers report them.
+func store(ctx context.Context, client *kafka.Client, approvals []kafka.TruncationApproval) error {
+	s, err := client.Snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	updates := s.Observers.AcceptedUpdates(approvals)
+	if err := s.Observers.CheckCapacity(updates); err != nil {
+		return fmt.Errorf("cannot store the decision: %w; select fewer topics", err)
+	}
+	if err := client.UpdateObservers(ctx, updates); err != nil {
+		return err
+	}
+	_, err = safety.AwaitConfig(ctx, client, updates)
+	return err
+}
