@@ -25,6 +25,7 @@ const listDir = "testdata/formats"
 // formats maps the name of each field list in testdata/formats to its key in [source.documents]. After renaming or
 // moving a Go type, change only the map's value.
 var formats = map[string]string{
+	"output-accept-loss":         "observerctl: observerctl.AcceptLossOutcome",
 	"output-anchors-check":       "maintaincmd: []maintaincmd.anchorRow",
 	"output-anchors-explain":     "maintaincmd: []sentinel.Drift",
 	"output-build":               "buildcmd: []buildcmd.buildResult",

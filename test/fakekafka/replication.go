@@ -282,7 +282,7 @@ func (c *Cluster) advanceHighWatermark(p *partition) {
 	leader := p.logs[p.Leader]
 	awaited := func(id int32) bool { return p.lags(id) || !c.knowsLeader(p, id) }
 	if !slices.ContainsFunc(p.ISR, awaited) && (!c.underMinISR(p) || c.spec.Version < "3.7") && !c.leaseExpired(p) {
-		leader.highWatermark = leader.end
+		leader.highWatermark, leader.committed = leader.end, leader.end
 	}
 	for _, id := range p.Replicas {
 		l := p.logs[id]

@@ -111,6 +111,10 @@ func contracts() []contract {
 			needs: slices.Concat(toMove, toSeeAll),
 		},
 		{
+			line: "accept-loss", spec: minimalSpecs[1], setup: loseReadRecords,
+			needs: slices.Concat(toConfigure, toSeeAll, kafka.ToReadGroups(kafka.Wildcard)),
+		},
+		{
 			line: "salvage copy x orders --to orders",
 			setup: func(c *ctltest.Incident) {
 				c.Diverge()

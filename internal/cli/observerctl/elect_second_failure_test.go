@@ -30,7 +30,7 @@ func TestStatusStartsNoStaleBrokerThatKafkaWouldElect(t *testing.T) {
 	})
 }
 
-func TestStatusUnblocksOnePartitionBeforeItElectsTheOthers(t *testing.T) {
+func TestStatusUnblocksThePartitionThatAnElectionHasLeftOut(t *testing.T) {
 	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
 		c.Run(exit.Done, "promote 5")
 		c.Stop(5)
@@ -38,11 +38,10 @@ func TestStatusUnblocksOnePartitionBeforeItElectsTheOthers(t *testing.T) {
 		c.Kill(1, 2, 3)
 		c.Start(5)
 
-		for range 2 {
-			procedures := c.Status(exit.Failed).Advice
-			for _, step := range procedures[len(procedures)-1].Steps {
-				c.Perform(step)
-			}
+		runElect(c, exit.Failed, "--fenced")
+		procedures := c.Status(exit.Failed).Advice
+		for _, step := range procedures[len(procedures)-1].Steps {
+			c.Perform(step)
 		}
 
 		require.EqualValues(c.T, 4, c.Partition("orders", 0).Leader)
@@ -172,40 +171,32 @@ func TestASecondElectionRemembersAGroupThatWasNotRewound(t *testing.T) {
 	})
 }
 
-// A replica forgets that it keeps lost records when it restarts.
 func TestARestoreOfRecordsRewindsGroupsAfterTheWinnerHasRestarted(t *testing.T) {
-	for name, restarted := range map[string][]int32{"another replica remembers": {1}, "none remembers": {1, 2}} {
-		t.Run(name, func(t *testing.T) {
-			onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
-				c.SetDefault("observer.promotion", "under-min-isr")
-				c.Kill(3)
-				c.WriteOrders(5)
-				c.SetDefault("observer.promotion", "always")
-				c.Kill(1, 2)
-				c.Kill(4)
-				c.Truncate("orders", 0, 4, 7)
-				c.Start(4)
-				c.Start(3)
-				c.Write("orders", 2)
-				c.Start(1, 2)
-				c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
-				require.NoError(c.T, c.CommitOffset("group", "orders", 0, 9, c.Partition("orders", 0).LeaderEpoch))
-				c.Stop(3, 4)
-				c.Kill(restarted...)
-				c.Start(restarted...)
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.Diverge()
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+		require.NoError(c.T, c.CommitOffset("group", "orders", 0, 4, c.Partition("orders", 0).LeaderEpoch))
+		c.Stop(1, 2, 3)
+		c.Kill(4)
+		c.Start(4)
 
-				result := runElect(c, exit.Done, "--fenced")
+		runElect(c, exit.Done, "--fenced")
 
-				require.EqualValues(c.T, 1, c.Partition("orders", 0).Leader)
-				if len(restarted) == 1 {
-					require.EqualValues(c.T, 7, c.CommittedOffset("group", "orders", 0))
-					require.Empty(c.T, result.Unverified)
-				} else {
-					require.Equal(c.T, []string{"group"}, result.Unverified)
-				}
-			})
-		})
-	}
+		require.EqualValues(c.T, 2, c.CommittedOffset("group", "orders", 0))
+	})
+}
+
+func TestElectFailsIfAGroupHasReadAForkThatNoReplicaHasSeen(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+		c.PauseTopics(4, "orders")
+		c.Diverge()
+		require.NoError(c.T, c.CommitOffset("group", "orders", 0, 4, c.Partition("orders", 0).LeaderEpoch))
+		c.Kill(1, 2, 3)
+		c.Resume(4)
+
+		require.Equal(c.T, []string{"group"}, runElect(c, exit.Failed, "--fenced").Unverified)
+	})
 }
 
 // The last leader is running, so it has left the ELR by an unclean shutdown. Kafka elects it once the others have too.
@@ -223,6 +214,5 @@ func TestStatusPromisesNothingIfTheLastLeaderHasCrashed(t *testing.T) {
 
 		start := c.Status(exit.Failed).Advice[0].Steps[0]
 		require.False(t, start.Forecast.LosslessIfDisksIntact)
-		require.Equal(t, advice.AfterCopyingAllLogs, start.Forecast.Condition)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/coordinator"
 	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
@@ -56,6 +57,7 @@ func requireRestored(c *ctltest.Incident) {
 	}
 	require.Empty(c.T, c.TopicConfigs("orders")[kafka.MinISRKey])
 	require.NotContains(c.T, c.Defaults(), "observer.note.election.0")
+	require.NotContains(c.T, c.Defaults(), "observer.note.elected.0")
 }
 
 func TestElectKeepsTheBestLog(t *testing.T) {
@@ -209,7 +211,7 @@ func TestElectLetsAPersonChooseBetweenCommittedLogs(t *testing.T) {
 }
 
 // The observer keeps lost records of orders, and is the only replica left of payments.
-func TestElectKeepsTheGuardThatAnotherPartitionNeeds(t *testing.T) {
+func TestAnElectedObserverKeepsTheLostRecordsOfAnotherPartition(t *testing.T) {
 	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
 		c.Kill(1, 2, 3)
 		c.LoseTail(3, 1, 2, 3)
@@ -218,13 +220,8 @@ func TestElectKeepsTheGuardThatAnotherPartitionNeeds(t *testing.T) {
 		payments := c.Write("payments", 5)
 		c.Kill(1, 2)
 
-		c.RunReadOnly(exit.Refused, "elect payments --fenced")
-		require.NotContains(c.T, c.Run(exit.Failed, "status"), "would be refused", "status advises another election")
+		runElect(c, exit.Done, "payments --fenced")
 
-		report := c.Status(exit.Failed)
-		for _, step := range report.Advice[len(report.Advice)-1].Steps {
-			c.Perform(step)
-		}
 		require.Equal(c.T, payments, c.Records("payments", 0, 4))
 		c.Start(1, 2)
 		obeyStatus(c, func() {})
@@ -259,7 +256,7 @@ func TestElectRewindsStoppedGroupsAndNamesRunningOnes(t *testing.T) {
 
 		outcome := runElect(c, exit.Failed, "--fenced")
 
-		require.Equal(c.T, []string{"running"}, outcome.FailedGroups())
+		require.Equal(c.T, []string{"running"}, coordinator.FailedGroups(outcome.Rewinds))
 		require.EqualValues(c.T, 5, c.CommittedOffset("stopped", "orders", 0))
 		require.EqualValues(c.T, 2, c.CommittedOffset("behind", "orders", 0))
 

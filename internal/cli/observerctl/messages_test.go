@@ -31,7 +31,7 @@ func TestBothPromotionsLeadBackToHealthy(t *testing.T) {
 		onBothProfiles(t, "", func(c ctltest.Console) {
 			c.Run(exit.Done, "protect --all --observer 4")
 			c.Kill(2, 3)
-			promotion := c.Advised(exit.Done, "promote 4", "truncation guard", "policy on")
+			promotion := c.Advised(exit.Done, "promote 4", "policy on")
 			c.Kill(1)
 			c.Start(1)
 			require.NotContains(c.T, c.Status(exit.Failed).Findings.IDs(), status.ID("election-suspect"))

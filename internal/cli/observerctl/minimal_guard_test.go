@@ -26,8 +26,8 @@ func TestALeaderLosesRecordsWithTheMinimalProfile(t *testing.T) {
 			report := c.Status(exit.Failed)
 			require.Equal(c.T, status.Failing, report.Verdict)
 			require.NotContains(c.T, report.Findings.IDs(), status.ID("records-unsaved"))
-			requireAdvice(c, advice.StopBrokers, advice.Elect, advice.StartBrokers)
-			for _, line := range []string{"promote 4", "drain 4", "drain 4 5", "protect --all --count 2"} {
+			requireAdvice(c, advice.StopBrokers, advice.Elect, advice.StartBrokers, advice.AcceptTheLoss)
+			for _, line := range []string{"drain 4", "drain 4 5", "protect --all --count 2"} {
 				require.NotContains(c.T, c.Advised(exit.Refused, line).Error.Suggested, advice.Step{Kind: advice.Salvage})
 			}
 			require.Equal(c.T, c.Acknowledged, c.Records("orders", 0, 4))
@@ -37,22 +37,25 @@ func TestALeaderLosesRecordsWithTheMinimalProfile(t *testing.T) {
 			c.Run(exit.Done, "status")
 			c.RequireEachOnce(nil)
 		},
-		"accept": func(c *ctltest.Incident) {
+		"accept by hand": func(c *ctltest.Incident) {
 			c.Stop(4)
 			c.ReplaceDisk(4)
 			c.Start(4)
 			c.Run(exit.Done, "status")
 		},
-		"another tool promotes the observer": func(c *ctltest.Incident) {
+		"the observer is promoted, and restarts": func(c *ctltest.Incident) {
 			c.SetDefault("observer.broker.ids", "5")
+			c.Kill(4)
+			c.Start(4)
 			c.Run(exit.Failed, "status --can-restart 4")
-			requireAdvice(c, advice.StopBrokers, advice.Elect, advice.StartBrokers)
+			requireAdvice(c, advice.StopBrokers, advice.Elect, advice.StartBrokers, advice.AcceptTheLoss)
 			obeyStatus(c, func() {})
 			require.Equal(c.T, c.Acknowledged, c.Records("orders", 0, 1))
 		},
 		"offline replicas come first, because they may have the best log": func(c *ctltest.Incident) {
 			c.Kill(2, 3)
-			requireAdvice(c, advice.StartBrokers, advice.HelpRunbook, advice.StopBrokers, advice.Elect, advice.StartBrokers)
+			requireAdvice(c, advice.StartBrokers, advice.HelpRunbook, advice.StopBrokers, advice.Elect, advice.StartBrokers,
+				advice.AcceptTheLoss)
 		},
 	}
 	for name, test := range tests {

@@ -34,7 +34,7 @@ const (
 var needAnyPatch = []string{
 	"demote 3", "protect --all", "protect --all --dry-run", "drain 4", "drain 4 --cancel", "reassign move.json",
 	"reassign --cancel", "salvage forget layout", "demote 3 --ignore-file", "policy", "policy on",
-	"policy reset --invalid", "elect --fenced",
+	"policy reset --invalid", "elect --fenced", "accept-loss",
 }
 
 // needFullPatch lists the command lines that must also refuse to run if a broker has only the minimal patch.

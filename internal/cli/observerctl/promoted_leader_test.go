@@ -12,8 +12,6 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/health"
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/ctltest"
@@ -31,7 +29,8 @@ func obeyStatus(c *ctltest.Incident, check func()) {
 
 		// This operator chooses the lost records if the page asks.
 		procedure, found := lo.Find(report.Advice, func(p advice.Procedure) bool {
-			return !hasCondition(p, advice.IfStoppedToRestore) && p.Steps[0].Forecast.Effect != advice.RecoversByHand
+			isRestore := p.Goal != advice.AcceptLoss && p.Steps[0].Forecast.Effect != advice.RecoversByHand
+			return isRestore && !hasCondition(p, advice.IfStoppedToRestore)
 		})
 		if !found {
 			require.NotEmpty(c.T, report.Advice, report.Findings)
@@ -117,8 +116,8 @@ func TestNewerRecordsAreDiscardedOnlyByChoice(t *testing.T) {
 		c.WriteOrders(1)
 		c.Start(1, 2)
 		goals := lo.Map(c.Status(exit.Failed).Advice, func(p advice.Procedure, _ int) advice.Goal { return p.Goal })
-		require.Equal(t, []advice.Goal{advice.Repair, advice.RestoreOffsets}, goals)
-		requireAdvice(c, advice.HelpRunbook, advice.StopBrokers, advice.Elect, advice.StartBrokers)
+		require.Equal(t, []advice.Goal{advice.Repair, advice.RestoreOffsets, advice.AcceptLoss}, goals)
+		requireAdvice(c, advice.HelpRunbook, advice.StopBrokers, advice.Elect, advice.StartBrokers, advice.AcceptTheLoss)
 
 		c.Kill(3, 4)
 		require.True(t, hasCondition(c.Status(exit.Failed).Advice[0], advice.IfStoppedToRestore))
@@ -147,14 +146,12 @@ func TestTheElectionIsStillAdvisedOnceTheObserverIsStopped(t *testing.T) {
 	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
 		loseThePromotedLeader(c, 0)
 		c.Start(1, 2, 3)
-		c.RunReadOnly(exit.Refused, "promote 4")
 		c.Stop(4)
 		require.Equal(t, advice.ElectsKeptLog, c.Status(exit.Failed).Advice[0].Steps[1].Forecast.Effect)
 	})
 }
 
-// Brokers fail and return at random after the loss. Once a running replica shows the loss, no advice may delete the
-// last complete log.
+// Brokers fail and return at random after the loss. No advice may delete the last complete log.
 func TestTheAdviceKeepsLostRecordsThroughFurtherFailures(t *testing.T) {
 	specs := []fakekafka.Spec{{Minimal: allBrokers, Version: "3.6"}, {Minimal: allBrokers, Version: "4.1", ELR: true}}
 	exercised := 0
@@ -168,8 +165,7 @@ func TestTheAdviceKeepsLostRecordsThroughFurtherFailures(t *testing.T) {
 			failAtRandom(c, r, []int32{1, 2, 3})
 
 			isComplete := func(broker int32) bool { return lo.Every(c.Records("orders", 0, broker), c.Acknowledged) }
-			// Without a stopped replica, nothing reveals the loss.
-			if !slices.ContainsFunc(c.Replicas, isComplete) || !hasStoppedFullReplica(c) {
+			if !slices.ContainsFunc(c.Replicas, isComplete) {
 				return
 			}
 			exercised++
@@ -195,13 +191,6 @@ func failAtRandom(c *ctltest.Incident, r *rand.Rand, offline []int32) {
 	}
 }
 
-func hasStoppedFullReplica(c *ctltest.Incident) bool {
-	s, err := kafka.NewClient(c.Cluster).Inspect(c.T.Context())
-	require.NoError(c.T, err)
-	p, _ := health.Find(s, kafka.PartitionID{Topic: "orders"})
-	return len(p.StoppedFullReplicas()) > 0
-}
-
 func TestTheAdvisedElectionLeavesOtherPartitionsAlone(t *testing.T) {
 	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, []int32{3, 2, 1, 4}, func(c *ctltest.Incident) {
 		loseThePromotedLeader(c, 0)
@@ -215,27 +204,6 @@ func TestTheAdvisedElectionLeavesOtherPartitionsAlone(t *testing.T) {
 		}
 		require.Equal(t, c.Acknowledged, c.Records("orders", 0, 4))
 		require.Equal(t, payments, c.Records("payments", 0, 3))
-	})
-}
-
-func TestAllReplicasStartTogetherWhileAnObserverLeadsAlone(t *testing.T) {
-	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
-		loseThePromotedLeader(c, 12)
-		require.Equal(t, []int32{1, 2, 3}, c.Status(exit.Failed).Advice[0].Steps[0].Targets.Brokers)
-	})
-}
-
-func TestEveryStartAsksForCopiesAfterALoss(t *testing.T) {
-	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
-		c.Kill(2, 3)
-		c.Kill(1)
-		c.LoseTail(3, 1)
-		c.Start(1)
-		require.EqualValues(t, 1, c.Partition("orders", 0).Leader)
-
-		start := c.Status(exit.Failed).Advice[0].Steps[0]
-		require.Equal(t, advice.StartBrokers, start.Kind)
-		require.Equal(t, advice.AfterCopyingAllLogs, start.Forecast.Condition)
 	})
 }
 

@@ -171,11 +171,6 @@ func checkReplicaDiverged(f *facts) *Finding {
 		finding.explain("These may be unacknowledged writes from a change of leader, which the replica discards when it " +
 			"fetches again. First wait for any restart to finish, and remove any replication throttle.")
 	}
-	if brokers := brokersOf(f.faultsWhere(mayBeCompaction)); len(brokers) > 0 {
-		finding.explain("If the topic was compacted while %s was away, compaction could be the cause, and nothing was "+
-			"lost. In that case, do not restore the records, but run %s.", textutil.Brokers(brokers),
-			advice.Step{Kind: advice.AcceptTheLoss})
-	}
 	// Advise restarts only after a recovery has begun. Before that, exporting the diverged records is more urgent.
 	if f.Recovery != nil && f.Recovery.Began.Known {
 		finding.Advice = f.restartSteps(salvageBlockers(f), advice.IfStillStalled)

@@ -224,6 +224,12 @@ func TestChecks(t *testing.T) {
 			advice:   kinds{advice.CheckControllerFiles, advice.Lag},
 		},
 		{
+			name:     "brokers that do not report the guard",
+			cluster:  caughtUp + "\n minimal unguarded",
+			verdict:  status.OK,
+			findings: ids{"guard-missing"},
+		},
+		{
 			name:    "the minimal profile",
 			cluster: caughtUp + "\n text-file \n files 1:4 2:4 3:4 4:4 \n minimal",
 			verdict: status.OK,

@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/loss"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/textutil"
 )
 
 // This file contains the advice of the minimal profile for replicas that keep records which a leader has lost. It has
@@ -80,6 +81,18 @@ func acceptLoss(s *kafka.Snapshot) (step advice.Step, isPossible bool) {
 		step.Forecast = advice.Forecast{Effect: advice.ResumesReplicas, Lossless: true}
 	}
 	return step, refusal == nil && len(plan.Replicas) > 0
+}
+
+func checkLossUncertain(f *facts) *Finding {
+	faults := f.faultsWhere(mayBeCompaction)
+	if len(faults) == 0 {
+		return nil
+	}
+	names := lo.Uniq(lo.Map(faults, func(r fault, _ int) string { return r.partition.Name() }))
+	finding := &Finding{Nodes: brokersOf(faults), Partitions: names}
+	return finding.explain("Compaction could be the cause on %s, if cleanup.policy was compact while %s was away. Nothing "+
+		"is lost in that case, so do not restore these records, but run %s.", textutil.JoinFirst(names),
+		textutil.Brokers(finding.Nodes), advice.Step{Kind: advice.AcceptTheLoss})
 }
 
 // mayBeCompaction reports whether a stopped replica's last epoch is merely missing from the leader's log. Compaction

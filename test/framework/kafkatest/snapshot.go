@@ -32,7 +32,7 @@ import (
 //	auto-promotion
 //	text-file                                         (observer.broker.ids is not set)
 //	files 1:4,5 2:                                    (the observer.ids files of brokers 1 and 2)
-//	minimal                                           (all brokers so far run the minimal profile)
+//	minimal [unguarded]                               (all brokers so far run the minimal profile)
 //	missing reassignments: you need DESCRIBE
 //	orders-0 min=2 leader=1 replicas=1,2,3,4 isr=1 elr=2 last=1 ends=1:100,4:90/3 diverged=4:80 adding=5 throttled=0:5
 //
@@ -119,6 +119,7 @@ func Snapshot(t testing.TB, text string) *kafka.Snapshot {
 		case "minimal":
 			for i := range s.Brokers {
 				s.Brokers[i].Minimal = s.Brokers[i].Alive
+				s.Brokers[i].Guarded = kafka.Known(s.Brokers[i].Alive && !slices.Contains(words, "unguarded"))
 			}
 		case "missing":
 			s.Missing = append(s.Missing, strings.Join(words[1:], " "))

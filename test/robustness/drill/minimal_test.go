@@ -59,14 +59,16 @@ type minimalDrill struct {
 	configured map[string]any
 
 	// down lists the nodes that are not running. The operator knows that those in wiped have lost their disks, and cannot
-	// start those in stranded yet. Nobody knows that those in shortened have lost their last records.
-	down, wiped, stranded, shortened []int32
+	// start those in stranded yet.
+	down, wiped, stranded []int32
 	// stoppedByAdvice is set from a step that stops running brokers until the next start.
 	stoppedByAdvice bool
 
 	written int
 	// kept holds the acknowledged records that running replicas have had since the last failure.
 	acknowledged, kept map[string]drill.Partition
+	// audited and givenUp are the state of [minimalDrill.audit].
+	audited, givenUp map[recordCopy]bool
 
 	performed  []advice.Kind
 	transcript strings.Builder
@@ -75,6 +77,7 @@ type minimalDrill struct {
 func newMinimalDrill(t *testing.T, seed uint64) *minimalDrill {
 	r := rand.New(rand.NewPCG(seed, 4))
 	d := &minimalDrill{t: t, random: r, acknowledged: map[string]drill.Partition{}, kept: map[string]drill.Partition{}}
+	d.givenUp = map[recordCopy]bool{}
 	t.Cleanup(func() {
 		if t.Failed() || *transcript {
 			t.Logf("%+v\n%s", d.spec, &d.transcript)
@@ -184,12 +187,11 @@ func (d *minimalDrill) fail(victims []int32) {
 		switch d.random.IntN(6) {
 		case 0:
 			d.logf("# broker %d loses its disk", broker)
-			d.ReplaceDisk(broker)
+			d.damage(func() { d.ReplaceDisk(broker) })
 			d.wiped = lo.Union(d.wiped, []int32{broker})
 		case 1:
 			d.logf("# broker %d loses its last records", broker)
-			d.LoseTail(1+d.random.Int64N(4), broker)
-			d.shortened = lo.Union(d.shortened, []int32{broker})
+			d.damage(func() { d.LoseTail(1+d.random.Int64N(4), broker) })
 		}
 	}
 	d.stranded = lo.Union(d.stranded, d.some(victims, d.random.IntN(6)))
@@ -199,7 +201,9 @@ func (d *minimalDrill) fail(victims []int32) {
 func (d *minimalDrill) start(nodes []int32) {
 	nodes = lo.Intersect(d.down, nodes)
 	d.logf("# start %v", nodes)
+	d.audit()
 	d.Start(nodes...)
+	d.audit()
 	d.down = lo.Without(d.down, nodes...)
 	if lo.EveryBy(d.partitions, func(p drill.Partition) bool { return d.Partition(p.Topic, p.Index).Leader >= 0 }) {
 		d.wiped = lo.Intersect(d.wiped, d.down) // the others have copied their leaders' logs
@@ -225,6 +229,9 @@ func (d *minimalDrill) operate() {
 		}
 		d.logf("%s", d.run("status").Stdout)
 
+		if d.oneIn(3) { // this operator prefers the later alternatives
+			slices.Reverse(report.Advice)
+		}
 		procedure, found := lo.Find(report.Advice, d.isPossible)
 		switch {
 		case found:
@@ -296,6 +303,7 @@ func (d *minimalDrill) follow(p advice.Procedure) {
 	for _, step := range p.Steps {
 		d.performed = append(d.performed, step.Kind)
 		isChoice := d.perform(step)
+		d.audit()
 		if isChoice || p.Goal == advice.RestoreOffsets {
 			d.kept = d.recordsOn(d.running())
 		}
@@ -321,7 +329,6 @@ func (d *minimalDrill) perform(step advice.Step) (discards bool) {
 			nodes = lo.Intersect(d.spec.Controllers, d.down)
 		}
 		nodes = lo.Without(nodes, d.stranded...)
-		d.allowForSilentLoss(nodes, step.Kind == advice.StartControllers)
 		d.start(nodes)
 	case advice.HelpRunbook:
 		d.acceptTheLoss()
@@ -329,47 +336,36 @@ func (d *minimalDrill) perform(step advice.Step) (discards bool) {
 	default:
 		args := step.Args(advice.Connection{})
 		require.NotEmpty(d.t, args, "cannot perform %s", step)
-		out := d.run(args...)
-		d.logf("$ observerctl %s\n%s%s", strings.Join(args, " "), out.Stdout, out.Stderr)
+		if step.Kind == advice.Elect && len(step.Targets.Partitions) == 0 && d.oneIn(4) {
+			out := d.runPlan(append(args, "orders")...)
+			d.logf("# elect only the urgent topic\n%s", out.Stderr)
+			return false
+		}
+		out := d.runPlan(args...)
+		d.logf("$ observerctl %s\n%s", strings.Join(args, " "), out.Stderr)
 		require.Contains(d.t, []int{exit.Done, exit.Failed}, out.Code, "status has advised %s", step)
 	}
-	return false
+	return step.Kind == advice.AcceptTheLoss && !step.Forecast.Lossless
 }
 
-// allowForSilentLoss applies the limit of the guarantee. If Kafka itself elects a broker that has lost records, only
-// the observers are guarded against it. A combined node has to start whatever its disk contains.
-func (d *minimalDrill) allowForSilentLoss(starting []int32, isCombined bool) {
-	if lo.Some(starting, d.shortened) || isCombined && lo.Some(starting, d.wiped) {
-		listed := strings.Split(d.Defaults()["observer.broker.ids"], ",")
-		d.kept = d.recordsOn(lo.Filter(d.running(), func(id int32, _ int) bool {
-			return slices.Contains(listed, fmt.Sprint(id))
-		}))
-	}
-	d.shortened = lo.Without(d.shortened, starting...)
-}
-
-// acceptTheLoss follows that section of the runbook for each replica that differs from its leader.
+// acceptTheLoss follows that section of the runbook. Where there is no leader, the page keeps one of the logs.
 func (d *minimalDrill) acceptTheLoss() {
 	d.start(d.down)
 	for _, p := range d.partitions {
 		for _, broker := range d.running() {
-			leader := d.Partition(p.Topic, p.Index).Leader
-			if leader < 0 { // the page keeps one of the logs
+			if d.Partition(p.Topic, p.Index).Leader < 0 {
 				others := lo.Without(d.running(), broker)
 				d.Stop(others...)
-				d.run("elect", "--fenced", fmt.Sprintf("%s:%d", p.Topic, p.Index))
+				d.logf("%s", d.runPlan("elect", "--fenced", fmt.Sprintf("%s:%d", p.Topic, p.Index)).Stderr)
 				d.Start(others...)
-			} else if !lo.Every(d.Records(p.Topic, p.Index, leader), d.Records(p.Topic, p.Index, broker)) {
-				d.logf("# discard %s on broker %d", p, broker)
-				d.Stop(broker)
-				d.Truncate(p.Topic, p.Index, broker, 0)
-				d.Start(broker)
 			}
 		}
 	}
+	d.logf("$ observerctl accept-loss\n%s", d.runPlan("accept-loss").Stderr)
 }
 
 func (d *minimalDrill) checkHealthy() {
+	d.audit()
 	require.Empty(d.t, d.down)
 	require.Equal(d.t, d.configured, d.configuration())
 	for _, broker := range d.spec.Minimal {

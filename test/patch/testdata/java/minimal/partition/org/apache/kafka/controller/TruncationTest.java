@@ -248,6 +248,8 @@ public class TruncationTest extends PartitionFixture {
         false | ID/0:3:10/0:4:20           | 1 | 10 | 10
         # another broker has become the leader
         false | ID/0:3:10:103              | 1 | 10 | -1
+        # the winner has become the leader later, with more records
+        false | ID/0:3:5:102               | 1 | 10 | -1
         # the winner has lost records since
         false | ID/0:3:10                  | 1 | 0  | -1
         # the records are newer than the election
