@@ -2,8 +2,6 @@ package minimal
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 
@@ -64,9 +62,7 @@ func (o *operator) losePower() {
 	}
 	require.Contains(o, o.Command(exit.Failed, "status"), "help runbook")
 
-	o.Stop(4)
-	require.NoError(o, os.Rename(o.Path(4, accepted+"-0"), filepath.Join(o.Cluster.Dir, accepted)))
-	o.Restart(4)
+	o.follow(runbook, "Accept the loss")
 	o.AwaitReplicated(4, accepted, 0)
 
 	o.Stop(1, 2)

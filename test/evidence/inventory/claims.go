@@ -33,7 +33,7 @@ type guarantees struct {
 	claims    []claim
 }
 
-// Guarantee says in Markdown what holds before and after a promotion. The README quotes it too.
+// Guarantee says in Markdown what the truncation guard ensures. The README quotes it too.
 //
 //go:embed guarantee.md
 var Guarantee string
