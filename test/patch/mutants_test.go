@@ -135,8 +135,8 @@ var mutants = map[build][]mutant{
 		{
 			hook: "succession",
 			test: "TruncationTest#anElectedReplicaIsNoLongerStopped",
-			from: "onLeaderEpoch(true)",
-			to:   "onLeaderEpoch(false)",
+			from: "truncationGuard.resume()",
+			to:   "truncationGuard.isStopped()",
 		},
 		{
 			hook: "succession",

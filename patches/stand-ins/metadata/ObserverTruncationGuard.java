@@ -77,14 +77,11 @@ public final class ObserverTruncationGuard {
         this.log = log;
     }
 
-    /** Call in every new leader epoch, once the log exists. */
-    public void onLeaderEpoch(boolean leads) {
-        if (!isLoaded) {
-            setCommitted(Math.min(Math.max(storedCommitted.get(log.dir()), log.highWatermark()), log.endOffset()));
-            if (file().exists()) readRefusal();
-            isLoaded = true;
-        }
-        if (leads) resume();
+    /** Call once the log exists, with the high watermark of Kafka's checkpoint. */
+    public void load() {
+        setCommitted(Math.min(Math.max(storedCommitted.get(log.dir()), log.highWatermark()), log.endOffset()));
+        if (file().exists()) readRefusal();
+        isLoaded = true;
     }
 
     public void onHighWatermark(long offset) {
@@ -209,7 +206,8 @@ public final class ObserverTruncationGuard {
         if (log.lastEpoch() > lastEpoch || log.endOffset() <= fork()) resume();
     }
 
-    private void resume() {
+    /** Ends a refusal. Call when this replica is elected. */
+    public void resume() {
         if (!isStopped()) return;
         ObserverIds.LOG.info("The replica of {} is no longer stopped", log.dir().getName());
         if (!file().delete() && file().exists()) ObserverIds.LOG.warn("Cannot delete {}", file());

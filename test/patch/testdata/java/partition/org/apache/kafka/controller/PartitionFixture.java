@@ -278,10 +278,14 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         partition().localLogOrException().appendAsFollower(records, epoch);
     }
 
-    /** Replaces the partition with one that has only the files, and no checkpoint. It follows 102. */
-    void restart(int leaderEpoch) {
+    /** Replaces the partition with one that has only the files, and no checkpoint. */
+    void replacePartition() {
         partition_$eq(new Partition(topicPartition(), 30_000, LEADER, () -> 1L, time(), alterPartitionListener(),
             delayedOperations(), metadataCache(), logManager(), alterPartitionManager(), Option.empty()));
+    }
+
+    void restart(int leaderEpoch) {
+        replacePartition();
         follow(leaderEpoch, 102);
     }
 

@@ -26,6 +26,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
+import scala.Option;
+
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
@@ -153,6 +155,15 @@ public class TruncationTest extends PartitionFixture {
         diverge(3, 100);
         assertReported("6:10:unsaved");
         assertEquals(11, logEnd());
+    }
+
+    /** With ZooKeeper, a broker only creates the log of a partition that has no leader. */
+    @Test
+    public void aRefusalIsLoadedWithTheLog() {
+        stopAt(10, Map.of());
+        replacePartition();
+        partition().createLogIfNotExists(false, false, offsetCheckpoints(), topicId(), Option.empty());
+        assertTrue(isStopped());
     }
 
     @Test
