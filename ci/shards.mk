@@ -24,6 +24,10 @@
 ## test-by-hand: the manual procedures of the minimal profile: observer.ids with sshd, lost records and elections
 ## test-promotion: second failures on real brokers: a promoted observer loses records, a leader goes silent, settings are invalid
 ## test-elect: elections on the minimal profile, by an operator who obeys status
+## test-refusal: replicas keep committed records through elections, promotions and restarts, on real brokers
+## test-compaction: compaction neither hides a loss nor causes a false stop, and observers miss no tombstones
+## test-stopped: a stopped replica through restarts, moves and damaged files, until accept-loss releases it
+## test-false-stops: no replica stops during random failures that lose no records, on real brokers under load
 ## test-scenarios: the fault scenarios that run observerctl, on real brokers
 ## test-layout: protect, drain and switchover on real brokers, and the demo
 ## test-routine: the runbook's rolling restart and random routine changes, on real brokers under load
@@ -35,7 +39,7 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, with 5,000 inputs
-SHARDS = pipeline backports scala maven hosts sentinel deploy images smoke emulation patch mutants upstream broker guard operate minimal stock by-hand promotion elect scenarios layout routine integrations failover failback ledger drills fencing exhaustive fuzz
+SHARDS = pipeline backports scala maven hosts sentinel deploy images smoke emulation patch mutants upstream broker guard operate minimal stock by-hand promotion elect refusal compaction stopped false-stops scenarios layout routine integrations failover failback ledger drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
@@ -57,6 +61,10 @@ test-stock:        PREREQUISITES =
 test-by-hand:      PREREQUISITES = tests sshd
 test-promotion:    PREREQUISITES =
 test-elect:        PREREQUISITES =
+test-refusal:      PREREQUISITES =
+test-compaction:   PREREQUISITES =
+test-stopped:      PREREQUISITES =
+test-false-stops:  PREREQUISITES =
 test-scenarios:    PREREQUISITES = tests
 test-layout:       PREREQUISITES = tests
 test-routine:      PREREQUISITES = tests

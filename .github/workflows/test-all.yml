@@ -35,6 +35,10 @@ jobs:
           - test-by-hand
           - test-elect
           - test-promotion
+          - test-refusal
+          - test-compaction
+          - test-stopped
+          - test-false-stops
           - test-scenarios
           - test-layout
           - test-routine

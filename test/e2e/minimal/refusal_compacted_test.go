@@ -1,0 +1,138 @@
+package minimal
+
+import (
+	"maps"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework"
+	"observer-patch/test/framework/tier"
+)
+
+// eagerCompaction returns the settings of a topic whose closed segments are compacted at once.
+func eagerCompaction(more ...string) []string {
+	return append(more,
+		"cleanup.policy=compact", "segment.bytes=1048576", "min.cleanable.dirty.ratio=0", "min.insync.replicas=1")
+}
+
+// segmentFiller is the size of a value that fits into a segment of 1 MiB, but not together with writeKeys' ten records.
+const segmentFiller = 990_000
+
+// compactAway closes the active segment, and waits until the leader's cleaner has removed the offsets from to until-1.
+// It writes two records with the same key, so that those of an earlier call are removed too.
+func (c guardedCluster) compactAway(topic string, from, until int64) {
+	c.Helper()
+	client := c.Client(kgo.DisableIdempotentWrite())
+	defer client.Close()
+	for range 2 {
+		require.NoError(c, c.Produce(client, topic, "filler", segmentFiller))
+	}
+	c.awaitCompacted(c.leader(topic), topic, from, until)
+}
+
+func (c guardedCluster) awaitCompacted(broker int32, topic string, from, until int64) {
+	c.Helper()
+	c.Await("the cleaner has removed the overwritten records", func(t *assert.CollectT) {
+		log := c.log(t, broker, topic)
+		require.NotEmpty(t, log.From(until))
+		require.Len(t, log.From(from), len(log.From(until)))
+	})
+}
+
+// TestCompactionAfterALoss lets the full replicas lose the last ten of 30 records. Writes and compaction then continue
+// while the observer is stopped.
+func TestCompactionAfterALoss(t *testing.T) {
+	tier.Shard(t, "compaction")
+	inBothProfiles(t, func(_ *testing.T, mode versions.Mode, start starter) {
+		const (
+			hidden   = "hidden"
+			restored = "restored"
+		)
+		c := newGuardedCluster(start(guardedSpec(mode)))
+		logs := map[string]framework.Batches{}
+		for _, topic := range []string{hidden, restored} {
+			c.Create(topic, []int32{1, 2, 3, 4}, eagerCompaction()...)
+			for _, prefix := range []string{"first", "second", "lost"} {
+				writeKeys(c.Fixture, topic, prefix, 10)
+			}
+			c.AwaitCommitted(4, topic, 30)
+			logs[topic] = c.log(c, 4, topic)
+		}
+		c.Kill(1, 2, 3)
+		for topic := range logs {
+			c.loseFrom(20, topic, 1, 2, 3)
+		}
+		c.Converge()
+		c.Restart(1, 2, 3)
+		for topic, log := range logs {
+			c.AwaitISR(topic, 1, 2, 3)
+			c.awaitStopped(4, topic)
+			require.Equal(c, log, c.log(c, 4, topic))
+		}
+
+		c.subtest("ObserverStaysStoppedIfTheLeaderCannotSeeTheFork", func(c guardedCluster) {
+			hideTheFork(c, hidden, logs[hidden])
+		})
+		c.subtest("RestoreBringsBackOverwrittenKeys", func(c guardedCluster) {
+			restoreOverwrittenKeys(c, restored, logs[restored])
+		})
+	})
+}
+
+// hideTheFork lets broker 5 copy the log after compaction has removed the records that reused the lost offsets. To that
+// broker, the observer's last epoch seems to end beyond the observer's log.
+func hideTheFork(c guardedCluster, topic string, acknowledged framework.Batches) {
+	defer c.Delete(topic)
+	for range 3 {
+		writeKeys(c.Fixture, topic, "new", 10)
+	}
+	c.compactAway(topic, 20, 40)
+	c.MoveLeader(topic, 5, 1, 2, 3, 4)
+	c.awaitFetches(4, topic)
+	c.requireKept(topic, acknowledged, 20, 4)
+}
+
+// restoreOverwrittenKeys elects the observer after the others have compacted the first ten records away, in favor of
+// records that the election gives up.
+func restoreOverwrittenKeys(c guardedCluster, topic string, elected framework.Batches) {
+	writeKeys(c.Fixture, topic, "first", 10)
+	c.compactAway(topic, 0, 10)
+	for _, broker := range []int32{1, 2, 3} {
+		c.awaitCompacted(broker, topic, 0, 10)
+	}
+	c.Stop(1, 2, 3)
+	c.AwaitLeader(topic, -1)
+	givenUp := c.log(c, 3, topic).From(20)
+
+	c.Command(exit.Done, "elect", topic, "--fenced", "--yes")
+	c.Restart(1, 2, 3)
+	if c.profile == versions.Full {
+		for _, broker := range []int32{1, 2, 3} {
+			c.Await("the replica has met the winner", func(t *assert.CollectT) {
+				follows := maps.Equal(elected.From(20), c.log(t, broker, topic).From(20))
+				require.True(t, follows || c.divergence(broker, topic) != "")
+			})
+		}
+		c.requireOnSomeDisk(topic, elected)
+		c.requireOnSomeDisk(topic, givenUp)
+		return
+	}
+
+	c.requireFollowing(topic, elected, 1, 2, 3, 4)
+	c.AwaitISR(topic, 1, 2, 3, 4)
+	c.Command(exit.Done, "elect", "--restore", "--yes")
+	c.requireNoNote("observer.note.elected.")
+}
+
+// requireNoNote requires that no cluster default has the prefix.
+func (c guardedCluster) requireNoNote(prefix string) {
+	c.Helper()
+	for key := range c.Defaults(c, 5) {
+		require.NotContains(c, key, prefix)
+	}
+}
