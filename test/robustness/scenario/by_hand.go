@@ -3,9 +3,14 @@
 package scenario
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
 )
 
@@ -27,8 +32,27 @@ func (l *Lab) electObserverManually() {
 	l.elect(kadm.ElectLiveReplica, Observer)
 }
 
-// restoreObserversManually restores the observer list once the lost brokers are in sync. If it were restored earlier,
-// the truncation guard would stop them, because they have records that the elected observer lacks.
+// acceptLossManually waits until each broker has stopped all its replicas, to keep the records that the elected
+// observer lacks. It then stops the broker, moves those replicas out of its log directories, and starts it again.
+func (l *Lab) acceptLossManually(brokers ...int32) {
+	for _, broker := range brokers {
+		l.awaitDiverged(broker)
+		stopped := l.Inject(fault.Stop(broker))
+		aside := filepath.Join(l.Cluster.Dir, fmt.Sprint("given-up-", broker))
+		l.must(os.Mkdir(aside, 0o755))
+		for _, logDir := range l.Cluster.Node(broker).LogDirs() {
+			refusals, err := filepath.Glob(filepath.Join(logDir, "*", framework.RefusalFile))
+			l.must(err)
+			for _, refusal := range refusals {
+				replica := filepath.Dir(refusal)
+				l.must(os.Rename(replica, filepath.Join(aside, filepath.Base(replica))))
+			}
+		}
+		l.Heal(stopped)
+	}
+}
+
+// restoreObserversManually restores the observer list once the lost brokers are in sync.
 func (l *Lab) restoreObserversManually() {
 	l.AwaitFullISR()
 	l.SetObservers(l.Plan.Observers...)

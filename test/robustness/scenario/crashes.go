@@ -40,6 +40,9 @@ func crashScenarios() []Scenario {
 				l.ElectObserver()
 				l.Heal(all)
 				l.Throttle(0)
+				if l.Plan.isMinimal() {
+					l.acceptLossManually(all.Nodes...)
+				}
 				l.FinishElection()
 				l.Write("after")
 			},
