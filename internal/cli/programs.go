@@ -23,7 +23,7 @@ var commandsOf = map[string][]string{
 	},
 	Observerctl: {
 		"context", "status", "lag", "watch", "protect", "policy", "promote",
-		"demote", "elect", "switchover", "drain", "reassign", "failover", "salvage", "quorum",
+		"demote", "elect", "accept-loss", "switchover", "drain", "reassign", "failover", "salvage", "quorum",
 	},
 }
 

@@ -54,7 +54,7 @@ them instead.
 
 First stop the lost brokers and pass --fenced, and stop the producers and the consumers. The command then:
 
-  1. records the observer list, the order of replicas, min.insync.replicas and the ends of the best logs;
+  1. records the settings that it changes, and the ends of the best logs;
   2. lowers min.insync.replicas where too few replicas are left;
   3. takes the observers that are needed off the list, and elects the best logs;
   4. rewinds the stopped groups that are beyond the end of a log.

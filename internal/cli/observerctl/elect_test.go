@@ -220,7 +220,9 @@ func TestAnElectedObserverKeepsTheLostRecordsOfAnotherPartition(t *testing.T) {
 		payments := c.Write("payments", 5)
 		c.Kill(1, 2)
 
-		runElect(c, exit.Done, "payments --fenced")
+		for _, step := range c.Status(exit.Failed).Advice[1].Steps {
+			c.Perform(step)
+		}
 
 		require.Equal(c.T, payments, c.Records("payments", 0, 4))
 		c.Start(1, 2)

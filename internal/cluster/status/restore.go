@@ -60,6 +60,9 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure) {
 	if isAnyOffline {
 		repair(start)
 	}
+	if others, found := electOthers(s); found {
+		repair(others)
+	}
 	if isHalfway || isAnyOffline || len(alternatives) == 0 {
 		repair(chooseLog)
 		if isPossible && !isHalfway {
@@ -71,6 +74,26 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure) {
 		alternatives = append(alternatives, advice.Procedure{Goal: advice.AcceptLoss, Steps: []advice.Step{acceptance}})
 	}
 	return alternatives
+}
+
+// electOthers returns the election of the partitions that have neither a leader nor a stopped replica. They need not
+// wait for a decision about the lost records.
+func electOthers(s *kafka.Snapshot) (step advice.Step, found bool) {
+	var selection operate.Selector
+	for p := range health.Partitions(s) {
+		if !p.HasLeader() && !keepsLostRecords(p) {
+			selection = append(selection, operate.PartitionArgument(p.PartitionID()))
+		}
+	}
+	if len(selection) == 0 {
+		return step, false
+	}
+
+	step = advice.Step{Kind: advice.Elect, Targets: advice.Targets{Partitions: selection.Shortened(s)}}
+	step.Forecast = advice.Forecast{Condition: advice.IfSiteLost, Effect: advice.ElectsBestLog}
+	step.Forecast.MayLoseRecords.Count = len(selection)
+	_, refusal := elect.NewPlan(s, step.Targets.Partitions)
+	return step, refusal == nil
 }
 
 // acceptLoss returns the step that lets the stopped replicas follow their leaders, if any of them can.
