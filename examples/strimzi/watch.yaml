@@ -90,7 +90,7 @@ data:
     ssl.keystore.certificate.chain=${dir:/etc/observer-patch/user:user.crt}
     ssl.keystore.key=${dir:/etc/observer-patch/user:user.key}
 ---
-# Enough for everyday operations, but not for failover and salvage: see docs/operate/connecting.md.
+# Enough for everyday operations and elect, but not for failover and salvage: see docs/operate/connecting.md.
 apiVersion: kafka.strimzi.io/v1
 kind: KafkaUser
 metadata:
@@ -106,3 +106,8 @@ spec:
         operations: [Describe, DescribeConfigs, Alter, AlterConfigs]
       - resource: {type: topic, name: "*"}
         operations: [Describe, DescribeConfigs, Read, AlterConfigs]
+      # Only for 'observerctl elect' and 'accept-loss'.
+      - resource: {type: group, name: "*"}
+        operations: [Read]
+      - resource: {type: transactionalId, name: "*"}
+        operations: [Describe]

@@ -194,6 +194,9 @@ func (c *Cluster) alterConfigs(to route, req *kmsg.IncrementalAlterConfigsReques
 		if err == nil && len(c.spec.Minimal) > 0 && slices.ContainsFunc(r.Configs, needsFullProfile) {
 			err = kerr.InvalidConfig
 		}
+		if err == nil && r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.Contains(c.frozenTopics, r.ResourceName) {
+			err = kerr.PolicyViolation
+		}
 		if err == nil { // try a copy first, so that a rejected change has no effect
 			err = alterResource(maps.Clone(layers[0].values), r)
 		}

@@ -104,17 +104,18 @@ type sharedState struct {
 	// lastValid maps an observer setting with an invalid value to the value that running nodes keep, or to nil.
 	lastValid map[string]*string
 
-	hook        Hook
-	afterChange func()
-	denials     []Denial
-	bootstrap   int32
-	requests    int
-	written     int
-	producers   int64
-	members     int
-	timestamp   int64     // the last result of now, in milliseconds
-	throttledAt time.Time // when a replica last had to wait for its quota; zero if none does
-	holdEnds    time.Time // the earliest pending partition.heldUntil; zero if there is none
+	hook         Hook
+	afterChange  func()
+	denials      []Denial
+	frozenTopics []string
+	bootstrap    int32
+	requests     int
+	written      int
+	producers    int64
+	members      int
+	timestamp    int64     // the last result of now, in milliseconds
+	throttledAt  time.Time // when a replica last had to wait for its quota; zero if none does
+	holdEnds     time.Time // the earliest pending partition.heldUntil; zero if there is none
 
 	changed     bool      // something has happened since the transaction coordinators last ran
 	nextTimeout time.Time // when the first transaction times out; zero if none is open

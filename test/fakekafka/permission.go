@@ -24,6 +24,12 @@ func (c *Cluster) Deny(denials ...Denial) {
 	c.denials = denials
 }
 
+// Freeze makes an AlterConfigPolicy reject every change to these topics.
+func (c *Cluster) Freeze(topics ...string) {
+	defer c.lock()()
+	c.frozenTopics = topics
+}
+
 func (c *Cluster) authorizedOperations(resource kmsg.ACLResourceType, name string) int32 {
 	var operations int32
 	for operation := kmsg.ACLOperationRead; operation <= kmsg.ACLOperationIdempotentWrite; operation++ {
@@ -46,6 +52,12 @@ func (c *Cluster) authorize(req kmsg.Request, resp kmsg.Response) {
 	case *kmsg.HeartbeatResponse:
 		if c.denies(kmsg.ACLResourceTypeGroup, req.(*kmsg.HeartbeatRequest).Group, kmsg.ACLOperationRead) {
 			resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
+		}
+	case *kmsg.DescribeTransactionsResponse:
+		for i, t := range resp.TransactionStates {
+			if c.denies(kmsg.ACLResourceTypeTransactionalId, t.TransactionalID, kmsg.ACLOperationDescribe) {
+				resp.TransactionStates[i].ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
+			}
 		}
 	case *kmsg.MetadataResponse:
 		named := req.(*kmsg.MetadataRequest).Topics != nil

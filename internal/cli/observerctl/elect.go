@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
@@ -32,6 +33,8 @@ type ElectOutcome struct {
 	// Unlisted are the brokers that this run takes off the observer list, and MinISR the settings that it lowers.
 	Unlisted []int32          `json:"unlisted,omitempty"`
 	MinISR   []operate.MinISR `json:"minIsr,omitempty"`
+	// KeptMinISR lists the topics that cannot accept writes, because their setting cannot be lowered.
+	KeptMinISR []elect.KeptMinISR `json:"keptMinIsr,omitempty"`
 	elect.Result
 }
 
@@ -123,6 +126,14 @@ func (o *electOptions) runElection(
 		o.AdviseSteps(env, advice.Unblock, triage.UnblockSteps(s, plan.Blocked)...)
 		return err
 	}
+	if err := plan.Validate(ctx, client); err != nil {
+		return err
+	}
+	o.outcome.KeptMinISR = plan.Kept
+	if plan.IsEmpty() && len(plan.Kept)+len(plan.Unanswered) > 0 {
+		o.printObstacles(env, plan)
+		return cli.ErrReported
+	}
 	if plan.IsEmpty() {
 		fmt.Fprintln(env.Out, "nothing to elect: every selected partition has a leader")
 		return o.Runner.CheckPermissions(ctx, client, kafka.ToSeeAllTopics()) // Kafka hides the other topics
@@ -147,7 +158,7 @@ func (o *electOptions) runElection(
 	if len(plan.Elections) > 0 {
 		fmt.Fprintf(env.Out, "%s elected\n", textutil.Count(len(plan.Elections), "leader"))
 	}
-	err = o.printApplications(env)
+	err = o.printApplications(env, o.KafkaFlags())
 	if failing := o.outcome.Failing; failing > 0 {
 		fmt.Fprintf(env.Out, "writes still fail on %s\n", textutil.Count(failing, "partition"))
 		err = cmp.Or(err, cli.ErrReported)
@@ -178,11 +189,26 @@ func (o *electOptions) printPlan(env *cmdutil.Env, plan *elect.Plan) error {
 		fmt.Fprintf(env.Out, "min.insync.replicas is lowered to %d, so new records have fewer copies: %s\n",
 			alike[0].Lowered, cmdutil.JoinNames(topics, o.verbose))
 	}
+	o.printObstacles(env, plan)
 	return nil
 }
 
+// printObstacles explains why selected partitions will reject writes although they have a leader.
+func (o *electOptions) printObstacles(env *cmdutil.Env, plan *elect.Plan) {
+	for _, alike := range lo.PartitionBy(plan.Kept, func(k elect.KeptMinISR) string { return k.Reason }) {
+		topics := lo.Map(alike, func(k elect.KeptMinISR, _ int) string { return k.Topic })
+		fmt.Fprintf(env.Out, "Writes to %s will still fail. min.insync.replicas is not lowered, because %s.\n",
+			cmdutil.JoinNames(topics, o.verbose), textutil.Sanitize(strings.TrimSuffix(alike[0].Reason, ".")))
+	}
+	if len(plan.Unanswered) > 0 {
+		names := lo.Map(plan.Unanswered, func(id kafka.PartitionID, _ int) string { return id.String() })
+		fmt.Fprintf(env.Out, "The leaders of %s do not respond. Kafka elects no others until their sessions have expired, "+
+			"so wait for that, and run the command again.\n", cmdutil.JoinNames(names, o.verbose))
+	}
+}
+
 // printApplications prints the rewinds and the hanging transactions. It fails if an application needs attention.
-func (o *electOptions) printApplications(env *cmdutil.Env) error {
+func (o *electOptions) printApplications(env *cmdutil.Env, connection string) error {
 	r := &o.outcome.Result
 	if err := printRewinds(env, r.Rewinds, "rewound"); err != nil {
 		return err
@@ -200,11 +226,11 @@ func (o *electOptions) printApplications(env *cmdutil.Env) error {
 	}
 	if len(r.Hanging) > 0 {
 		fmt.Fprintln(env.Out, "These transactions hang, and block read_committed consumers. They may have been committed "+
-			"in other partitions. To abort them, add --bootstrap-server to these commands:")
+			"in other partitions. These commands abort them:")
 	}
 	for _, t := range r.Hanging {
-		fmt.Fprintf(env.Out, "  kafka-transactions.sh abort --topic %s --partition %d --start-offset %d\n",
-			t.Topic, t.Partition, t.FirstOffset)
+		fmt.Fprintf(env.Out, "  kafka-transactions.sh %s abort --topic %s --partition %d --start-offset %d\n",
+			connection, t.Topic, t.Partition, t.FirstOffset)
 	}
 	if r.Unchecked {
 		fmt.Fprintln(env.Out, "Some coordinators are unavailable, so groups and transactions are not checked yet. Keep "+
@@ -235,6 +261,9 @@ func (o *electOptions) runRestore(
 	steps := r.Steps(client, operate.ISRWait{Timeout: defaultChangeTimeout, Progress: o.Progress.Show})
 	steps.Show = func() error {
 		cmdutil.PrintEdits(env, r.List)
+		if r.ReturnsToFiles {
+			fmt.Fprintln(env.Out, "the list is read from the observer.ids files again")
+		}
 		if len(r.Orders) > 0 {
 			fmt.Fprintf(env.Out, "the order of the replicas is restored on %s\n", textutil.Count(len(r.Orders), "partition"))
 		}

@@ -231,18 +231,6 @@ func TestAnElectedObserverKeepsTheLostRecordsOfAnotherPartition(t *testing.T) {
 	})
 }
 
-func TestElectFirstNeedsAStoredList(t *testing.T) {
-	withMinimal(t, allBrokers, func(c *ctltest.Incident) {
-		c.Kill(1, 2, 3)
-		suggested := runElect(c, exit.Refused, "--fenced").Error.Suggested
-		require.Contains(c.T, advisedKinds(c.Status(exit.Failed).Advice), advice.Demote)
-
-		c.Expect(exit.Failed, suggested[0].Args(advice.Connection{})) // writes still fail
-
-		runElect(c, exit.Done, "--fenced")
-	})
-}
-
 func TestElectRewindsStoppedGroupsAndNamesRunningOnes(t *testing.T) {
 	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
 		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
@@ -334,21 +322,6 @@ func TestTheSettingsAreNotHealthyUntilTheyAreRestored(t *testing.T) {
 		c.Run(exit.Done, "elect --restore")
 		require.Equal(c.T, "3", c.TopicConfigs("orders")[kafka.MinISRKey])
 		c.Run(exit.Done, "status")
-	})
-}
-
-func TestElectOnAClusterThatUsesTheFiles(t *testing.T) {
-	spec := fakekafka.Spec{Minimal: allBrokers, ObserverFile: []int32{4, 5}}
-	ctltest.WithIncident(t, spec, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
-		c.Kill(1, 2, 3)
-		c.RunReadOnly(exit.Refused, "elect --fenced")
-
-		store := runElect(c, exit.Refused, "--fenced").Error.Suggested[0]
-		c.Expect(exit.Failed, store.Args(advice.Connection{})) // writes still fail
-		runElect(c, exit.Done, "--fenced --yes")
-		c.Start(1, 2, 3)
-		runElect(c, exit.Done, "--restore --yes")
-		requireRestored(c)
 	})
 }
 

@@ -127,7 +127,7 @@ const (
 	FinishesPromotion Effect = "finishes-promotion"
 	// AdmitsPromoted means that the controllers stop keeping a promoted broker out of the ISRs.
 	AdmitsPromoted Effect = "admits-promoted"
-	// EnablesElection means that the observer list is stored in the cluster, where elect can change it.
+	// EnablesElection means that the observer list is stored in the cluster. No advice has it, as elect does that itself.
 	EnablesElection Effect = "enables-election"
 	// KeepsRole means that a drain will replace a lost observer with an observer.
 	KeepsRole Effect = "keeps-role"

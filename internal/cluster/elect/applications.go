@@ -61,6 +61,14 @@ type Transaction struct {
 	FirstOffset int64 `json:"firstOffset"`
 }
 
+// toCheckTransactions returns the permission without which Kafka hides live transactions, so that they seem to hang.
+func toCheckTransactions(s *kafka.Snapshot) []kafka.Permission {
+	if s.Topic(transactionsTopic) == nil {
+		return nil
+	}
+	return kafka.ToSeeAllTransactions()
+}
+
 // findHanging returns the open transactions that their coordinators do not know to be open (KIP-664). That happens if
 // either the marker or the coordinator's record of the transaction was lost.
 func findHanging(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) ([]Transaction, error) {

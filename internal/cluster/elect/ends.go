@@ -6,6 +6,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/triage"
@@ -20,25 +21,34 @@ type partitionKey struct {
 	partition int32
 }
 
-// loadElectedEnds returns the stored entries, and settles those of an earlier run that was interrupted. It also adds
-// the elections of a note that has no entries, as in the first format.
-func loadElectedEnds(s *kafka.Snapshot, note *operate.Election) electedEnds {
+// settleElections returns the stored entries. For the elections of an interrupted run, it finds out from the leaders'
+// logs whether they have taken place, and removes the others from the note. It also adds the elections of a note that
+// has no entries, as in the first format.
+func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 	ends := electedEnds{}
+	overtaken := map[kafka.PartitionID]int32{}
 	topics := lo.SliceToMap(s.Topics, func(t kafka.Topic) (string, string) { return t.EncodedID(), t.Name })
 	stored := s.Observers.ElectedEnds()
 	for _, end := range stored {
-		leader := s.LeaderOf(kafka.PartitionID{Topic: topics[end.TopicID], Partition: end.Partition})
-		if end.Winner == kafka.Known(leader) {
+		id := kafka.PartitionID{Topic: topics[end.TopicID], Partition: end.Partition}
+		if p, exists := health.Find(s, id); exists && end.Winner.Known && p.Log(p.Leader).LastEpoch.Known {
+			if p.Log(p.Leader).EndOf(end.Epoch) > end.End { // an old leader has returned instead, with more records
+				overtaken[id] = end.Epoch
+				continue
+			}
 			end.Winner = kafka.Value[int32]{}
 		}
-		if isOvertaken := end.Winner.Known && leader != kafka.None; !isOvertaken {
-			key := partitionKey{end.TopicID, end.Partition}
-			ends[key] = append(ends[key], end)
-		}
+		key := partitionKey{end.TopicID, end.Partition}
+		ends[key] = append(ends[key], end)
 	}
 
+	note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool {
+		epoch, found := overtaken[end.PartitionID]
+		return found && epoch == end.Epoch
+	})
 	for _, end := range note.Ends {
-		if len(stored) == 0 && (note.Elected || s.LeaderOf(end.PartitionID) != kafka.None) {
+		leader := s.LeaderOf(end.PartitionID)
+		if len(stored) == 0 && (note.Elected || leader != kafka.None && !slices.Contains(note.Offline, leader)) {
 			ends.confirm(s, end)
 		}
 	}

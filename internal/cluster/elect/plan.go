@@ -33,6 +33,10 @@ type Plan struct {
 	Unlist []int32
 	// MinISR lists the topics that have too few running replicas for their min.insync.replicas.
 	MinISR []operate.MinISR
+	// Kept lists those of them whose setting cannot be lowered.
+	Kept []KeptMinISR
+	// Unanswered lists the selected partitions whose leaders do not respond, but have not been fenced yet.
+	Unanswered []kafka.PartitionID
 	// Unfenced are the unreachable brokers that may still act as leaders.
 	Unfenced []int32
 
@@ -41,6 +45,7 @@ type Plan struct {
 	note    operate.Election
 	resumes bool
 	ends    electedEnds
+	journal *journal
 	// list holds the updates that take Unlist off the observer list, and reorder the assignments with the winners first.
 	list    kafka.ConfigUpdates
 	reorder []kafka.Assignment
@@ -51,10 +56,10 @@ type Plan struct {
 
 // NewPlan plans the elections of the selected partitions. The snapshot must come from [kafka.Client.Inspect].
 //
-// It returns an [errkind.Refused] error if no replica is electable, if the list comes from the observer.ids files, or
-// if a running replica would lose its truncation guard. The plan's Blocked is valid even then.
+// It returns an [errkind.Refused] error if no replica is electable, or if a running replica would lose its truncation
+// guard. The plan's Blocked is valid even then.
 func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
-	plan := &Plan{s: s}
+	plan := &Plan{s: s, journal: newJournal(s)}
 	earlier, err := operate.LoadElection(s)
 	if err := cmp.Or(selection.Validate(s), operate.CheckTopics(s, nil), err); err != nil {
 		return plan, err
@@ -77,6 +82,11 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 		return plan, errkind.Refused.Errorf("no leader can be elected for %s: %s", plan.Blocked[0], plan.Blocked[0].Problem)
 	}
 
+	for p := range health.Partitions(s) {
+		if p.HasLeader() && s.Broker(p.Leader).Unresponsive && selection.Selects(p) {
+			plan.Unanswered = append(plan.Unanswered, p.PartitionID())
+		}
+	}
 	plan.lowerMinISR(selection)
 	if err := plan.unlist(); err != nil {
 		return plan, err
@@ -120,34 +130,11 @@ func (plan *Plan) add(p health.Partition, e triage.Election) {
 	plan.Unlist = sortedUnion(plan.Unlist, lo.Filter(needed, func(id int32, _ int) bool { return p.Lists(id) }))
 }
 
-// lowerMinISR finds the topics that need a lower min.insync.replicas. That includes partitions which a promoted
-// observer already leads, because the full replicas have failed one after the other.
-func (plan *Plan) lowerMinISR(selection operate.Selector) {
-	elected := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
-	lowering := operate.Lowering{}
-	for p := range health.Partitions(plan.s) {
-		isObserver := func(id int32) bool { return p.Lists(id) || slices.Contains(plan.note.Unlisted, id) }
-		hasOnlyObservers := p.State() == health.BelowMinISR && lo.EveryBy(p.ISR, isObserver)
-		if !lo.HasKey(elected, p.PartitionID()) && !(hasOnlyObservers && selection.Selects(p)) {
-			continue
-		}
-		plan.stranded = append(plan.stranded, p.PartitionID())
-		if running := len(p.Replicas) - lo.CountBy(p.Replicas, p.IsOffline); running < p.MinISR() {
-			lowering.Add(p.Topic, running)
-		}
-	}
-	plan.MinISR = lowering.Sorted()
-}
-
 // unlist plans the new observer list, and checks what it does to the partitions that are not elected.
 func (plan *Plan) unlist() error {
 	s := plan.s
 	if len(plan.Unlist) > 0 {
 		listed := s.Observers.ListOf(kafka.ClusterDefault).Value.IDs
-		if s.Observers.UsesFile() {
-			return advice.Refusef("the observer list comes from the observer.ids files; first store it in the cluster with %s",
-				operate.Request{Brokers: listed, IgnoreFile: true}.Step(advice.Demote))
-		}
 		remaining := kafka.NewObserverList(lo.Without(listed, plan.Unlist...), nil)
 		plan.list = s.Observers.ListUpdates(kafka.ClusterDefault, remaining)
 	}
@@ -170,7 +157,7 @@ func (plan *Plan) change() safety.Plan {
 func (plan *Plan) record() {
 	note := &plan.note
 	note.Unlisted = sortedUnion(note.Unlisted, plan.Unlist)
-	note.MinISR = operate.MergeMinISR(note.MinISR, plan.MinISR)
+	note.UsedFiles = note.UsedFiles || len(plan.Unlist) > 0 && plan.s.Observers.UsesFile()
 	note.TopicIDs = lo.Assign(note.TopicIDs)
 	for _, id := range plan.stranded {
 		note.TopicIDs[id.Topic] = plan.s.Topic(id.Topic).ID
@@ -179,12 +166,7 @@ func (plan *Plan) record() {
 	}
 	note.Orders = lo.UniqBy(note.Orders, func(o operate.Order) kafka.PartitionID { return o.PartitionID })
 
-	if !note.Elected { // an old leader may have returned instead, and has then lost nothing
-		note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool {
-			return slices.Contains(note.Offline, plan.s.LeaderOf(end.PartitionID))
-		})
-	}
-	plan.ends = loadElectedEnds(plan.s, note)
+	plan.ends = settleElections(plan.s, note)
 	if len(plan.Elections) == 0 {
 		return
 	}

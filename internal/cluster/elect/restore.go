@@ -22,8 +22,11 @@ type Restore struct {
 	Orders []kafka.Assignment
 	// MinISR maps topics to their original min.insync.replicas; see [operate.SetMinISR].
 	MinISR map[string]kafka.Value[int32]
+	// ReturnsToFiles is set if the stored list is deleted afterwards, so that the observer.ids files apply again.
+	ReturnsToFiles bool
 
-	risks []string
+	risks   []string
+	journal *journal
 }
 
 // PlanRestore returns an [errkind.Refused] error unless writes would keep working with the original settings.
@@ -31,6 +34,15 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 	if err := operate.CheckTopics(s, nil); err != nil {
 		return r, err
 	}
+	if len(note.Hanging) > 0 {
+		return r, advice.Refusef("transactions hang in %s, and block its read_committed consumers; %s shows how to end them",
+			textutil.Sanitize(textutil.JoinFirst(note.Hanging)), advice.Step{Kind: advice.Elect})
+	}
+	if !note.Checked && s.Topic(transactionsTopic) != nil {
+		return r, advice.Refusef("the election is unfinished, and transactions may hang; first run %s",
+			advice.Step{Kind: advice.Elect})
+	}
+	r.journal = newJournal(s)
 	after := *s
 	observers := s.BrokersWhere(func(b kafka.Broker) bool { return slices.Contains(note.Unlisted, b.ID) })
 	if len(observers) > 0 {
@@ -40,6 +52,15 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 		}
 		operate.KeepRequestedReplicas(s, r.List.Updates)
 		after.Observers = r.List.After
+	}
+
+	if note.UsedFiles {
+		list := after.Observers.ListOf(kafka.ClusterDefault).Value
+		r.ReturnsToFiles = lo.EveryBy(lo.Values(s.Observers.Files), list.Equal) && len(s.Observers.Files) > 0
+		if !r.ReturnsToFiles {
+			r.risks = append(r.risks, "The list stays stored in the cluster, because the observer.ids files differ from it. "+
+				"Editing them has no effect.")
+		}
 	}
 
 	r.MinISR = map[string]kafka.Value[int32]{}
@@ -75,9 +96,6 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 	if !note.Checked || len(note.Groups) > 0 {
 		r.risks = append(r.risks, "Groups that were not rewound can no longer be, and may skip records.")
 	}
-	if len(note.Hanging) > 0 {
-		r.risks = append(r.risks, "Status will no longer report the hanging transactions.")
-	}
 	return r, nil
 }
 
@@ -104,14 +122,19 @@ func (r Restore) Steps(client *kafka.Client, wait operate.ISRWait) *operate.Plan
 	// The order changes first, because it decides to whom a leading observer hands over.
 	steps := &operate.Plan{Question: "Restore the settings from before the election?", Risks: r.risks}
 	steps.Add("restore the order of the replicas", func(ctx context.Context) error {
-		return safety.Apply(ctx, client, safety.Plan{Assignments: r.Orders}, nil)
+		return safety.ApplyIf(ctx, client, safety.Plan{Assignments: r.Orders}, nil, r.journal.checkUnchanged)
 	})
 	steps.Add("restore min.insync.replicas", func(ctx context.Context) error {
 		return operate.SetMinISR(ctx, client, r.MinISR)
 	})
 	list := r.List.Plan(client, client, nil, wait)
 	steps.Steps = append(steps.Steps, list.Steps...)
-	steps.Add("delete the note", func(ctx context.Context) error { return store(ctx, client, nil, nil) })
+	if r.ReturnsToFiles {
+		steps.Add("delete the stored list", func(ctx context.Context) error {
+			return client.UpdateObservers(ctx, kafka.ConfigUpdates{kafka.SettingIDs.Key(kafka.ClusterDefault): nil})
+		})
+	}
+	steps.Add("delete the note", func(ctx context.Context) error { return r.journal.store(ctx, client, nil, nil) })
 	steps.Needs = slices.Concat(list.Needs, kafka.OnCluster(kafka.OpAlter),
 		kafka.OnTopics(lo.Keys(r.MinISR), kafka.OpAlterConfigs))
 	return steps

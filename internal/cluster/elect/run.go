@@ -1,10 +1,8 @@
 package elect
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/samber/lo"
@@ -38,13 +36,18 @@ type Result struct {
 func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	steps := &operate.Plan{Question: plan.question(), Risks: plan.risks(), Needs: plan.needs()}
 	steps.Add("record the settings, and put the best logs first", func(ctx context.Context) error {
-		note, err := noteUpdates(plan.s, &plan.note, plan.ends)
+		plan.note.MinISR = operate.MergeMinISR(plan.note.MinISR, plan.MinISR)
+		note, err := plan.journal.updates(plan.s, &plan.note, plan.ends)
 		if err != nil {
 			return err
 		}
 		// The order changes before the list does. Otherwise, Kafka could elect the wrong observer of a topic that allows
 		// unclean elections.
-		return safety.ApplyIf(ctx, client, safety.Plan{Config: note, Assignments: plan.reorder}, nil, plan.checkUnchanged)
+		change := safety.Plan{Config: note, Assignments: plan.reorder}
+		if err := safety.ApplyIf(ctx, client, change, nil, plan.checkUnchanged); err != nil {
+			return err
+		}
+		return plan.journal.await(ctx, client, plan.s, note)
 	})
 	// Lower it first, because a leader below min.insync.replicas does not commit its last records.
 	if len(plan.MinISR) > 0 {
@@ -55,8 +58,9 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	steps.Add("elect the leaders", func(ctx context.Context) error { return plan.elect(ctx, client) })
 	var s *kafka.Snapshot
 	steps.Add("wait for the ISRs", func(ctx context.Context) (err error) {
-		s, result.Failing, err = safety.AwaitWrites(ctx, client, plan.stranded)
-		result.Failing += len(plan.Blocked)
+		soon, never := plan.expectWrites()
+		s, result.Failing, err = safety.AwaitWrites(ctx, client, soon)
+		result.Failing += len(never) + len(plan.Blocked) + len(plan.Unanswered)
 		return err
 	})
 	steps.Add("check groups and transactions", func(ctx context.Context) error {
@@ -85,11 +89,16 @@ func (plan *Plan) needs() []kafka.Permission {
 		kafka.OnTopics(all, kafka.OpDescribeConfigs, kafka.OpRead),
 		kafka.OnTopics(lowered, kafka.OpAlterConfigs),
 		kafka.ToReadGroups(kafka.Wildcard),
+		toCheckTransactions(plan.s),
 	)
 }
 
-// checkUnchanged refuses to continue if the planned winners may no longer have the best logs.
+// checkUnchanged refuses to continue if the planned winners may no longer have the best logs, or if another run
+// has changed the note.
 func (plan *Plan) checkUnchanged(now *kafka.Snapshot) error {
+	if err := plan.journal.checkUnchanged(now); err != nil {
+		return err
+	}
 	for _, e := range plan.Elections {
 		p, exists := health.Find(now, e.PartitionID)
 		if !exists { // the snapshot has only the topics that the step changes
@@ -137,7 +146,7 @@ func (plan *Plan) elect(ctx context.Context, client *kafka.Client) error {
 	for _, e := range plan.Elections {
 		plan.ends.confirm(plan.s, plan.logEnd(e))
 	}
-	return store(ctx, client, &plan.note, plan.ends)
+	return plan.journal.store(ctx, client, &plan.note, plan.ends)
 }
 
 func (plan *Plan) checkApplications(
@@ -154,37 +163,5 @@ func (plan *Plan) checkApplications(
 	}
 	plan.note.Checked, plan.note.Groups = true, coordinator.FailedGroups(result.Rewinds)
 	plan.note.Hanging = lo.Uniq(lo.Map(result.Hanging, func(t Transaction, _ int) string { return t.String() }))
-	return store(ctx, client, &plan.note, plan.ends)
-}
-
-// noteUpdates returns the updates that store the note and the ends, or delete them if they are nil.
-func noteUpdates(s *kafka.Snapshot, note *operate.Election, ends electedEnds) (kafka.ConfigUpdates, error) {
-	var content any
-	if note != nil {
-		content = note
-	}
-	ofNote, err := s.Observers.NoteUpdates(operate.ElectionNote, content)
-	updates := s.Observers.ElectedUpdates(ends.list())
-	maps.Copy(updates, ofNote)
-	if err = cmp.Or(err, s.Observers.CheckCapacity(updates)); err != nil {
-		return nil, errkind.Refused.Errorf("cannot record the election: %w; select fewer topics", err)
-	}
-	return updates, nil
-}
-
-// store replaces the note and the ends, and waits until the brokers report them.
-func store(ctx context.Context, client *kafka.Client, note *operate.Election, ends electedEnds) error {
-	s, err := client.Snapshot(ctx)
-	if err != nil {
-		return err
-	}
-	updates, err := noteUpdates(s, note, ends)
-	if err != nil {
-		return err
-	}
-	if err := client.UpdateObservers(ctx, updates); err != nil {
-		return err
-	}
-	_, err = safety.AwaitConfig(ctx, client, updates)
-	return err
+	return plan.journal.store(ctx, client, &plan.note, plan.ends)
 }

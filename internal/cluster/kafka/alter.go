@@ -3,9 +3,11 @@ package kafka
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -182,6 +184,25 @@ func (c *Client) AlterConfigs(ctx context.Context, changes ...ConfigChange) erro
 		}
 	}
 	return failed.err("change the configuration of")
+}
+
+// ValidateConfigs asks whether the cluster would accept changes to topics, and changes nothing. It returns the reason for
+// each topic whose change is rejected. It leaves a missing permission to [Client.MissingPermissions].
+func (c *Client) ValidateConfigs(ctx context.Context, changes ...ConfigChange) (map[string]string, error) {
+	rejected := map[string]string{}
+	for batch := range slices.Chunk(changes, alterBatch) {
+		req := kmsg.IncrementalAlterConfigsRequest{Resources: batch, ValidateOnly: true}
+		resp, err := req.RequestWith(ctx, c.toConfigStore())
+		if err != nil {
+			return nil, fmt.Errorf("validate the configuration: %w", err)
+		}
+		for _, r := range resp.Resources {
+			if err := kerr.ErrorForCode(r.ErrorCode); err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
+				rejected[r.ResourceName] = "the cluster rejects it: " + cmp.Or(lo.FromPtr(r.ErrorMessage), err.Error())
+			}
+		}
+	}
+	return rejected, nil
 }
 
 // isForOneBroker reports whether a change applies to a single broker, which must then validate the change itself.

@@ -136,6 +136,7 @@ func (in *inspection) read(ctx context.Context, cluster *kmsg.MetadataResponse, 
 	}
 	in.ReadStates(ctx, s)
 	in.compareStopped(ctx, s)
+	in.readPendingElections(ctx, s)
 	return s, ctx.Err()
 }
 

@@ -57,6 +57,11 @@ func ToSeeAllTopics() []Permission {
 	return OnTopics(append([]string{Wildcard}, textutil.InternalTopics...), OpDescribe)
 }
 
+// ToSeeAllTransactions returns the permission without which a coordinator silently omits transactions.
+func ToSeeAllTransactions() []Permission {
+	return permissions(kmsg.ACLResourceTypeTransactionalId, []string{Wildcard}, OpDescribe)
+}
+
 func permissions(resource kmsg.ACLResourceType, names []string, operations ...kmsg.ACLOperation) []Permission {
 	var out []Permission
 	for _, operation := range operations {
@@ -78,6 +83,8 @@ func (c *Client) MissingPermissions(ctx context.Context, needed []Permission) ([
 		kmsg.ACLResourceTypeCluster: c.clusterGrants,
 		kmsg.ACLResourceTypeTopic:   c.topicGrants,
 		kmsg.ACLResourceTypeGroup:   c.groupGrants,
+
+		kmsg.ACLResourceTypeTransactionalId: c.transactionGrants,
 	}
 
 	var missing []Permission
@@ -121,6 +128,23 @@ func (c *Client) topicGrants(ctx context.Context, topics []string) (grants, erro
 	for _, topic := range resp.Topics {
 		if topic.ErrorCode != kerr.TopicAuthorizationFailed.Code {
 			granted[lo.FromPtr(topic.Topic)] = topic.AuthorizedOperations | 1<<OpDescribe
+		}
+	}
+	return granted, nil
+}
+
+// transactionGrants probes DESCRIBE. Any broker can answer, because it authorizes an ID before it looks for it.
+func (c *Client) transactionGrants(ctx context.Context, ids []string) (grants, error) {
+	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}
+	resp, err := hedgedRequest(ctx, req, c.anyBroker, noCode[*kmsg.DescribeTransactionsResponse])
+	if err != nil {
+		return nil, err
+	}
+
+	granted := grants{}
+	for _, t := range resp.TransactionStates {
+		if t.ErrorCode != kerr.TransactionalIDAuthorizationFailed.Code {
+			granted[t.TransactionalID] = 1 << OpDescribe
 		}
 	}
 	return granted, nil

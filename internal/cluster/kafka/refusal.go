@@ -71,3 +71,20 @@ func (in *inspection) compareStopped(ctx context.Context, s *Snapshot) {
 		}
 	}
 }
+
+// readPendingElections reads the leaders' epochs where an interrupted election has left an entry with a Winner. They
+// show whether that election has taken place.
+func (in *inspection) readPendingElections(ctx context.Context, s *Snapshot) {
+	pending := map[ElectedEnd]bool{}
+	for _, end := range s.Observers.ElectedEnds() {
+		if end.Winner.Known {
+			pending[ElectedEnd{TopicID: end.TopicID, Partition: end.Partition}] = true
+		}
+	}
+	if len(pending) == 0 {
+		return
+	}
+	in.readHistories(ctx, s.replicas(func(r replica) bool {
+		return r.leads() && !r.LastEpoch.Known && pending[ElectedEnd{TopicID: r.topic.EncodedID(), Partition: r.partition.ID}]
+	}))
+}

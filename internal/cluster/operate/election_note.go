@@ -21,6 +21,8 @@ type Election struct {
 	Offline []int32 `json:"offline,omitempty"`
 	// Unlisted are the observers that were taken off the list.
 	Unlisted []int32 `json:"unlisted,omitempty"`
+	// UsedFiles is set if the list came from the observer.ids files, until the election stored one.
+	UsedFiles bool `json:"usedFiles,omitempty"`
 	// TopicIDs identifies the topics in this note, because a new topic may get the name of a deleted one.
 	TopicIDs map[string]uuid.UUID `json:"topicIds,omitempty"`
 	// Orders holds the original assignments of the partitions that had lost their full replicas.

@@ -95,6 +95,13 @@ func LowerMinISR(ctx context.Context, client *kafka.Client, lowered []MinISR) er
 	return SetMinISR(ctx, client, values)
 }
 
+// LoweringChanges returns what [LowerMinISR] asks for.
+func LoweringChanges(lowered []MinISR) []kafka.ConfigChange {
+	return lo.Map(lowered, func(m MinISR, _ int) kafka.ConfigChange {
+		return setConfig(kmsg.ConfigResourceTypeTopic, m.Topic, kafka.MinISRKey, strconv.Itoa(int(m.Lowered)))
+	})
+}
+
 // SetMinISR sets min.insync.replicas for each topic in the map, and waits until a broker reports the change. An entry
 // whose Known field is false removes the topic's override.
 //

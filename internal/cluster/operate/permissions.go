@@ -42,7 +42,7 @@ func DescribePermissions(permissions []kafka.Permission) string {
 }
 
 func describeResources(alike []kafka.Permission) string {
-	kind := strings.ToLower(alike[0].Resource.String())
+	kind := strings.ReplaceAll(strings.ToLower(alike[0].Resource.String()), "_id", " ID")
 	names := lo.Map(alike, func(p kafka.Permission, _ int) string { return p.Name })
 
 	switch {

@@ -81,15 +81,12 @@ func adviseElection(f *facts, finding *Finding, others []int32) *Finding {
 	needingStop := lo.FilterMap(plan.Blocked, func(e triage.Election, _ int) (string, bool) {
 		return operate.PartitionArgument(e.PartitionID), len(e.Stop) > 0
 	})
-	switch remedy := advice.Suggested(refusal); {
+	switch {
 	case refusal == nil:
 		finding.Advice = append(finding.Advice, step)
 	case len(needingStop) > 0: // these come first, and triage.Complete adds the steps that stop brokers
 		step.Targets.Partitions = needingStop
 		finding.Advice = append(finding.Advice, step)
-	case len(remedy) > 0 && remedy[0].Kind == advice.Demote:
-		step.Forecast.Effect, step.Forecast.MayLoseRecords = advice.EnablesElection, advice.Partitions{}
-		finding.advise(advice.Demote, remedy[0].Targets, step.Forecast)
 	case slices.ContainsFunc(plan.Blocked, func(e triage.Election) bool { return len(e.Logs) == 0 }):
 	case len(plan.Blocked) == 0 && f.hasDiverged(): // restoreAdvice has the election that keeps those records too
 	default:

@@ -1,0 +1,73 @@
+package elect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/triage"
+)
+
+// KeptMinISR is a topic that needs a lower min.insync.replicas to accept writes, but does not get it.
+type KeptMinISR struct {
+	Topic  string `json:"topic"`
+	Reason string `json:"reason"`
+}
+
+// lowerMinISR finds the topics that need a lower min.insync.replicas. That includes partitions which a promoted
+// observer already leads, because the full replicas have failed one after the other.
+func (plan *Plan) lowerMinISR(selection operate.Selector) {
+	elected := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
+	lowering := operate.Lowering{}
+	// Lowering the setting clears the ELR of the whole topic, so that its intact brokers are not elected when they return.
+	wouldStrand := map[string]string{}
+	for p := range health.Partitions(plan.s) {
+		isObserver := func(id int32) bool { return p.Lists(id) || slices.Contains(plan.note.Unlisted, id) }
+		hasOnlyObservers := p.State() == health.BelowMinISR && lo.EveryBy(p.ISR, isObserver)
+		switch {
+		case lo.HasKey(elected, p.PartitionID()) || hasOnlyObservers && selection.Selects(p):
+			plan.stranded = append(plan.stranded, p.PartitionID())
+			if running := len(p.Replicas) - lo.CountBy(p.Replicas, p.IsOffline); running < p.MinISR() {
+				lowering.Add(p.Topic, running)
+			}
+		case !p.HasLeader() && len(p.ELR)+len(p.LastLeader) > 0:
+			wouldStrand[p.Topic.Name] = fmt.Sprintf("%s would then stay without a leader when its brokers return; "+
+				"elect it too, or start them", p.Name())
+		}
+	}
+	plan.MinISR = lowering.Sorted()
+	plan.keepMinISR(wouldStrand)
+}
+
+// Validate asks the cluster whether it would accept the lower settings, and leaves out those that it rejects, for
+// example because of an AlterConfigPolicy.
+func (plan *Plan) Validate(ctx context.Context, client *kafka.Client) error {
+	rejected, err := client.ValidateConfigs(ctx, operate.LoweringChanges(plan.MinISR)...)
+	plan.keepMinISR(rejected)
+	return err
+}
+
+// keepMinISR moves topics from MinISR to Kept. reasons is keyed by topic.
+func (plan *Plan) keepMinISR(reasons map[string]string) {
+	plan.MinISR = slices.DeleteFunc(plan.MinISR, func(m operate.MinISR) bool {
+		reason, isKept := reasons[m.Topic]
+		if isKept {
+			plan.Kept = append(plan.Kept, KeptMinISR{Topic: m.Topic, Reason: reason})
+		}
+		return isKept
+	})
+}
+
+// expectWrites splits the stranded partitions into those that should accept writes soon, and those that cannot.
+func (plan *Plan) expectWrites() (soon, never []kafka.PartitionID) {
+	kept := lo.KeyBy(plan.Kept, func(k KeptMinISR) string { return k.Topic })
+	return lo.FilterReject(plan.stranded, func(id kafka.PartitionID, _ int) bool {
+		p, _ := health.Find(plan.s, id)
+		return !lo.HasKey(kept, id.Topic) || len(p.Replicas)-lo.CountBy(p.Replicas, p.IsOffline) >= p.MinISR()
+	})
+}
