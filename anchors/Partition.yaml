@@ -14,6 +14,9 @@ anchors:
 - hunk: isr/demotion
   before: "private def needsShrinkIsr("
   older: [{releases: "<4.3", from: "Lock, () => ", to: "Lock)("}]
+- hunk: start-over
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
 - hunk: tombstones
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

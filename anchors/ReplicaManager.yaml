@@ -14,6 +14,14 @@ anchors:
   replace: quota.isQuotaExceeded
 - hunk: isr-eviction
   after: "onlinePartition(topicPartition).foreach(_.maybeShrinkIsr())"
+- hunk: tombstones/declare
+  before: "def startup("
+- hunk: tombstones
+  after: 'scheduler.schedule("isr-expiration"'
+- hunk: start-over
+  after: 'scheduler.schedule("isr-expiration"'
+- hunk: set-aside
+  before: "if (partitionsToDelete.nonEmpty)"
 - hunk: lease-commit
   after: "onlinePartition(topicPartition).foreach(_.maybeShrinkIsr())"
 - hunk: gauges/names

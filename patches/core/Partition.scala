@@ -98,6 +98,21 @@ if (isObserver(replica.brokerId) && partitionState.isr.contains(replica.brokerId
 UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.maximalIsr.contains(replica.brokerId))
 // endregion
 
+// region start-over: empties a compacted log, and keeps its old segments until it has been copied again
+private val observerOldCopy = new ObserverOldCopy
+
+private def startOver(epoch: Int, end: Long): Unit = observerOldCopy.synchronized {
+  observerOldCopy.keep(localLogOrException.dir, epoch, end)
+  truncateFullyAndStartAt(0, isFuture = false)
+}
+
+def deleteOldCopy(): Unit = log.foreach { log =>
+  def endOf(epoch: Int) = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, false).endOffset
+  observerOldCopy.deleteIfReplaced(log.dir, endOf(_))
+}
+
+// endregion
+
 // region tombstones: an observer copies a compacted log again if deleted keys could otherwise return
 private val observerTombstones = new ObserverTombstones
 
@@ -107,11 +122,14 @@ def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWater
     log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds())
   if (mayHaveMissed) {
     warn("This observer was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
-    truncateTo(0, isFuture = false)
+    startOver(if (log.latestEpoch.isEmpty) 0 else log.latestEpoch.get, fetchOffset)
     observerTombstones.onEmptied(log.dir)
   }
   mayHaveMissed
 }
+
+def renewCaughtUp(answeredMs: java.util.function.LongSupplier): Unit =
+  log.filter(_.config.compact && isObserver(localBrokerId)).foreach(log => observerTombstones.renew(log.dir, answeredMs))
 
 // endregion
 

@@ -7,6 +7,31 @@
 onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 // endregion
 
+// region tombstones/declare: an observer of an idle partition is caught up for as long as its leader answers
+private def renewCaughtUpObservers(): Unit = onlinePartitionsIterator.foreach { partition =>
+  val tp = partition.topicPartition
+  partition.renewCaughtUp(() => replicaFetcherManager.getFetcher(tp).fold(0L)(_.caughtUpMs(tp)))
+}
+
+// endregion
+
+// region tombstones: this has a task of its own, because it waits for the fetchers' locks
+scheduler.schedule("observer-caught-up", () => renewCaughtUpObservers(), 2000L, 2000L)
+// endregion
+
+// region start-over: the old copy of a log is no longer needed once the new one has its records
+scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach(p => scala.util.Try(p.deleteOldCopy())),
+  2000L, 2000L)
+// endregion
+
+// region set-aside: a reassignment that was under way must not delete the records for which a replica has stopped
+partitionsToDelete.filter(tp => metadataCache.contains(tp.topic)).foreach { tp =>
+  val log = logManager.getLog(tp)
+  // The last argument makes Kafka rename the directory to *-stray, and keep it.
+  if (!log.isEmpty && new java.io.File(log.get.dir, "observer-refusal").exists) logManager.asyncDelete(tp, false, true, true)
+}
+// endregion
+
 // Layer: visibility
 
 // region gauges/names: these gauges are removed with the others on shutdown

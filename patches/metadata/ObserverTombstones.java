@@ -5,6 +5,7 @@ import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.record.internal.RecordBatch;
 
 import java.io.File;
+import java.util.function.LongSupplier;
 
 /**
  * Notices that an observer may have missed tombstones of a compacted partition:
@@ -21,6 +22,8 @@ import java.io.File;
 public final class ObserverTombstones {
     /** The wall-clock time at which the replica last fetched up to the high watermark. 0 during its first copy. */
     private final ObserverCell caughtUpMs = new ObserverCell("observer-caught-up");
+    /** Whether the last response that included the partition has brought it up to the high watermark. */
+    private volatile boolean isCaughtUp;
 
     /** Call before appending fetched records. If it returns true, empty the log and call {@link #onEmptied}. */
     public boolean mayHaveMissed(File dir, long retentionMs, long fetchOffset, MemoryRecords records, long highWatermark,
@@ -33,9 +36,20 @@ public final class ObserverTombstones {
         }
 
         long lastMs = caughtUpMs.get(dir);
-        if (hasGap && lastMs != 0 && nowMs - lastMs > retentionMs) return true;
-        if (next >= highWatermark) caughtUpMs.set(dir, nowMs);
-        return false;
+        boolean mayHaveMissed = hasGap && lastMs != 0 && nowMs - lastMs > retentionMs;
+        isCaughtUp = !mayHaveMissed && next >= highWatermark;
+        if (isCaughtUp) caughtUpMs.set(dir, nowMs);
+        return mayHaveMissed;
+    }
+
+    /**
+     * Call periodically, because fetch responses omit an idle partition.
+     *
+     * @param answeredMs when the leader last answered a fetch for the partition, or 0
+     */
+    public void renew(File dir, LongSupplier answeredMs) {
+        long timeMs = isCaughtUp ? answeredMs.getAsLong() : 0;
+        if (isCaughtUp && timeMs > caughtUpMs.get(dir)) caughtUpMs.set(dir, timeMs);
     }
 
     public void onEmptied(File dir) {

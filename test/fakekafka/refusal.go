@@ -81,7 +81,7 @@ func (c *Cluster) electedEnd(p *partition, l *log, leaderEnd, fork int64) int64 
 			var index, epoch, winner int32
 			var end int64
 			fields, _ := fmt.Sscanf(entry, "%d:%d:%d:%d", &index, &epoch, &end, &winner)
-			hasTakenPlace := fields == 3 || fields == 4 && winner == p.Leader && leaderEnd <= end
+			hasTakenPlace := fields == 3 || fields == 4 && winner == p.Leader && leaderEnd <= end && p.LeaderEpoch <= epoch+2
 			if !found || !hasTakenPlace || index != p.index || l.latestEpoch() > epoch {
 				continue
 			}

@@ -96,7 +96,19 @@ var mutants = map[build][]mutant{
 			from: "epochToCompare(tp, epoch)",
 			to:   "epoch",
 		},
-		{hook: "tombstones", test: "TombstonesTest#aGapAfterALongAbsenceEmptiesTheLog"},
+		{
+			hook: "tombstones",
+			test: "TombstonesTest#aFullReplicaBehavesAsInKafka",
+			from: "log.config.compact && isObserver(localBrokerId) && ",
+			to:   "log.config.compact && ",
+		},
+		{
+			hook: "start-over",
+			test: "TombstonesTest#theOldCopyStaysUntilTheNewOneHasItsRecords(int,long,boolean)",
+			from: "truncateFullyAndStartAt(0,",
+			to:   "truncateTo(0,",
+		},
+		{hook: "set-aside", test: "TruncationTest#aReassignmentSetsAStoppedReplicaAside(boolean,boolean,boolean)"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{
 			hook: "placer",

@@ -118,10 +118,13 @@ func (o *acceptLossOptions) printPlan(env *cmdutil.Env, plan *loss.Plan) error {
 	header := table.Row{"partition", "broker", "deletes offsets", "directory"}
 	err := cmdutil.PrintRows(env, true, o.outcome.Replicas, header, func(r loss.Replica) table.Row {
 		deletes := fmt.Sprintf("%d to %d", r.From, r.Until-1)
-		if r.Problem != "" {
+		switch {
+		case r.Problem != "":
 			deletes = "stays stopped: " + r.Problem
-		} else if r.From == r.Until {
+		case r.From == r.Until:
 			deletes = "none"
+		case r.MayStartOver:
+			deletes += ", and may copy the rest again"
 		}
 		return table.Row{r.PartitionID, r.Broker, deletes, textutil.Sanitize(r.Directory)}
 	})

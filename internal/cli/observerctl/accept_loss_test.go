@@ -69,6 +69,14 @@ func TestAcceptLossDeletesWhatItsPlanShows(t *testing.T) {
 	})
 }
 
+func TestThePlanSaysThatACompactedLogMayStartOver(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.SetTopicConfig("orders", "cleanup.policy", "compact")
+		c.Diverge()
+		require.True(c.T, runAcceptLoss(c, exit.Done, "--dry-run").Replicas[0].MayStartOver)
+	})
+}
+
 func isObserverKey(key, _ string) bool { return strings.HasPrefix(key, "observer.") }
 
 func TestAcceptLossNamesARunningGroup(t *testing.T) {

@@ -30,7 +30,8 @@ type ElectedEnd struct {
 	TopicID   string
 	Partition int32
 	EpochEnd
-	// Winner is set until the election is known to have taken place. The entry then applies only while that broker leads.
+	// Winner is set until the election is known to have taken place. The entry then applies only if that broker leads
+	// right after Epoch.
 	Winner Value[int32]
 }
 

@@ -27,6 +27,8 @@ type Replica struct {
 	Broker int32 `json:"broker"`
 	// The embedded range holds the offsets that the replica deletes. It is empty if the leader has all of its records.
 	kafka.OffsetRange
+	// MayStartOver is set if the replica may also copy its earlier records from the leader again.
+	MayStartOver bool `json:"mayStartOver,omitempty"`
 	// Directory is the partition's directory on the broker's host.
 	Directory string `json:"directory,omitempty"`
 	// Problem is why the replica stays stopped. It is empty if it does not.
@@ -110,6 +112,7 @@ func (plan *Plan) add(p health.Partition, broker int32) {
 
 	r.Until = log.End.Value
 	r.From = min(max(log.Common.Value, log.Start.Value), r.Until)
+	r.MayStartOver = r.From < r.Until && plan.s.RetentionOf(p.Topic, broker).Value.Compacts
 	plan.Replicas = append(plan.Replicas, r)
 }
 

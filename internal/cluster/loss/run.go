@@ -48,6 +48,10 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 		steps.Question = "Delete these records for good?"
 		steps.Risks = []string{"These records were committed, and no leader has them. Copy the directories first if you " +
 			"need them. Stop the consumers too, because a group with members cannot be rewound."}
+		if slices.ContainsFunc(plan.Replicas, func(r Replica) bool { return r.MayStartOver }) {
+			steps.Risks = append(steps.Risks, "The replicas of compacted topics may copy their whole logs again. They keep "+
+				"the old segments until they have, which takes disk space.")
+		}
 		topics := lo.Uniq(lo.Map(others, func(r Replica, _ int) string { return r.Topic }))
 		steps.Needs = slices.Concat(steps.Needs, kafka.OnTopics(topics, kafka.OpRead), kafka.ToReadGroups(kafka.Wildcard))
 		steps.Add("rewind the groups", func(ctx context.Context) error {

@@ -21,7 +21,7 @@ import java.util.regex.Pattern;
  * epoch. A leader cannot lose records within its epoch, so the entry does not cover a later loss.
  * <li>observer.note.elected.N lists TOPIC_ID/ELECTION/ELECTION..., where each {@link Election} is
  * PARTITION:LEADER_EPOCH:END. Until the election is known to have taken place, it also ends in :BROKER, and applies
- * only while that broker is the leader.
+ * only while that broker leads right after LEADER_EPOCH.
  * </ul>
  */
 final class ObserverReleases {
@@ -37,9 +37,12 @@ final class ObserverReleases {
             winner = entry.group(4);
         }
 
-        /** A winner that has more than it had in the plan was not elected, but has caught up with an old leader. */
-        boolean hasTakenPlace(int leaderId, long leaderEnd) {
-            return winner == null || winner.equals(":" + leaderId) && leaderEnd <= end;
+        /**
+         * The winner can also lead after an old leader has returned. It then has more than it had in the plan, or leads
+         * a later epoch than the two that the new order of the replicas and the election take.
+         */
+        boolean hasTakenPlace(int leaderId, int leaderEpoch, long leaderEnd) {
+            return winner == null || winner.equals(":" + leaderId) && leaderEnd <= end && leaderEpoch <= epoch + 2;
         }
     }
 

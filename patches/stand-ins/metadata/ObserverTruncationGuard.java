@@ -39,7 +39,8 @@ public final class ObserverTruncationGuard {
         /** Whether the cleaner may have read the record at this offset. */
         boolean isCleanable(long offset);
         boolean allowsUncleanElections();
-        void empty();
+        /** Starts over; see {@link ObserverOldCopy#keep}. */
+        void empty(int epoch, long end);
     }
 
     /** The content of the file is LEADER_EPOCH:FORK:LAST_EPOCH. LAST_EPOCH is the log's, at the time of the refusal. */
@@ -125,7 +126,7 @@ public final class ObserverTruncationGuard {
         // Old message formats have no epochs. If such a log were kept, the leader's records would be appended to it.
         boolean isGuarded = ObserverConfig.hasList() && !log.allowsUncleanElections() && log.lastEpoch() >= 0;
         if (isStopped() || isGuarded) {
-            long electedEnd = electedEnd(leaderId, leaderEnd, from);
+            long electedEnd = electedEnd(leaderId, leaderEpoch, leaderEnd, from);
             boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
             if (isAccepted || electedEnd != Long.MAX_VALUE) givenUpIn = leaderEpoch;
 
@@ -141,7 +142,8 @@ public final class ObserverTruncationGuard {
             // Compaction can also hide a fork from the leader. And this log's cleaner may have removed older values in
             // favor of the records that are deleted now, which only a new copy brings back.
             boolean mayHideFork = log.isCompacted() && fork() < from && leaderEnd < electedEnd;
-            if (mayHideFork || log.isCleanable(from) && log.hasRecords(from, committed)) log.empty();
+            if (mayHideFork || log.isCleanable(from) && log.hasRecords(from, committed))
+                log.empty(answer.leaderEpoch() >= 0 ? answer.leaderEpoch() : log.lastEpoch(), from);
             resume();
         }
         if (from < committed) setCommitted(from);
@@ -153,9 +155,9 @@ public final class ObserverTruncationGuard {
      * Long.MAX_VALUE. An election does not apply once the new leader has lost records of the elected log, and it does
      * not end a refusal that such a loss has caused.
      */
-    private long electedEnd(int leaderId, long leaderEnd, long from) {
+    private long electedEnd(int leaderId, int leaderEpoch, long leaderEnd, long from) {
         return ObserverReleases.current().electionsOf(log.partition()).stream()
-            .filter(election -> log.lastEpoch() <= election.epoch && election.hasTakenPlace(leaderId, leaderEnd))
+            .filter(election -> log.lastEpoch() <= election.epoch && election.hasTakenPlace(leaderId, leaderEpoch, leaderEnd))
             .filter(election -> leaderEnd >= election.end || isStopped() && from == log.endOffset())
             .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
             .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);

@@ -6,6 +6,7 @@
  */
 package org.apache.kafka.controller;
 
+import java.io.File;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -14,6 +15,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 import kafka.cluster.AbstractPartitionTest;
 import kafka.cluster.Partition;
@@ -287,6 +289,12 @@ abstract class PartitionFixture extends AbstractPartitionTest {
     void restart(int leaderEpoch) {
         replacePartition();
         follow(leaderEpoch, 102);
+    }
+
+    /** Returns the size of the segments that the log has kept from before it started over. */
+    long oldCopyBytes() {
+        var copies = partition().localLogOrException().dir().listFiles(file -> file.getName().startsWith("observer-old-copy"));
+        return Stream.of(copies).flatMap(copy -> Stream.of(copy.listFiles())).mapToLong(File::length).sum();
     }
 
     boolean isStopped() {

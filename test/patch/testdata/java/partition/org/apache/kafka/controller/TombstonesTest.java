@@ -15,6 +15,8 @@ import org.apache.kafka.common.record.SimpleRecord;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
@@ -47,6 +49,23 @@ public class TombstonesTest extends PartitionFixture {
         assertEquals(21, logEnd(), "the new copy is not interrupted");
     }
 
+    /** The old log ends at offset 12, in epoch 4. A leader that has lost it writes a later epoch at its offsets. */
+    @ParameterizedTest
+    @CsvSource({"4, 5, true", "4, 11, false", "5, 20, false", "5, 5, true"})
+    public void theOldCopyStaysUntilTheNewOneHasItsRecords(int epoch, long offset, boolean stays) {
+        receive(0, 11, 12);
+        long size = partition().localLogOrException().size();
+        receive(RETENTION_MS + 1, 20, 100);
+        partition().deleteOldCopy();
+        assertEquals(size, oldCopyBytes());
+
+        restart(5);
+        appendAsFollower(offset, epoch);
+        if (epoch == 5) appendAsFollower(50, epoch);
+        partition().deleteOldCopy();
+        assertEquals(stays ? size : 0, oldCopyBytes());
+    }
+
     @Test
     public void aShortAbsenceKeepsIt() {
         receive(0, 11, 12);
@@ -60,6 +79,26 @@ public class TombstonesTest extends PartitionFixture {
         receive(RETENTION_MS + 1, 12, 13);
         receive(0, 20, 100);
         assertEquals(21, logEnd());
+    }
+
+    @Test
+    public void soDoesAShortAbsenceFromAnIdleTopic() {
+        receive(0, 11, 12);
+        time().sleep(2 * RETENTION_MS);
+        partition().renewCaughtUp(() -> time().milliseconds());
+        restart(4);
+        receive(RETENTION_MS, 20, 100);
+        assertEquals(21, logEnd());
+    }
+
+    @Test
+    public void anObserverThatIsBehindRenewsNothing() {
+        receive(0, 11, 12);
+        receive(0, 12, 100);
+        time().sleep(2 * RETENTION_MS);
+        partition().renewCaughtUp(() -> time().milliseconds());
+        receive(0, 20, 100);
+        assertEquals(0, logEnd());
     }
 
     @Test

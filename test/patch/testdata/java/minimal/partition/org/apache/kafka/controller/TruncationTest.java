@@ -20,6 +20,7 @@ import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetFor
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.server.ResultWithPartitions;
+import org.apache.kafka.server.common.StopPartition;
 
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -35,6 +36,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.mockito.ArgumentMatchers.any;
 import static org.mockito.Mockito.doAnswer;
 import static org.mockito.Mockito.doReturn;
+import static org.mockito.Mockito.when;
+import static scala.jdk.javaapi.CollectionConverters.asScala;
 
 /**
  * The minimal profile's truncation guard. Most tests begin with the committed offsets 0 to 9 in epoch 1, and offset 10
@@ -259,7 +262,7 @@ public class TruncationTest extends PartitionFixture {
         false | ID/0:3:10/0:4:20           | 1 | 10 | 10
         # another broker has become the leader
         false | ID/0:3:10:103              | 1 | 10 | -1
-        # the winner has become the leader later, with more records
+        # the winner has caught up with an old leader instead
         false | ID/0:3:5:102               | 1 | 10 | -1
         # the winner has lost records since
         false | ID/0:3:10                  | 1 | 0  | -1
@@ -284,6 +287,29 @@ public class TruncationTest extends PartitionFixture {
         diverge(epoch, leaderEnd);
         assertEquals(end < 0, isStopped());
         assertEquals(end < 0 ? 11 : end, logEnd());
+    }
+
+    @Test
+    public void anUnconfirmedElectionDoesNotCoverALaterTermOfItsWinner() {
+        observeTwoEpochs(Map.of());
+        decide("elected", "ID/0:3:10:102");
+        follow(6, 102);
+        diverge(1, 10);
+        assertEquals(11, logEnd());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, true, true", "true, false, false", "false, true, false"})
+    public void aReassignmentSetsAStoppedReplicaAside(boolean stops, boolean topicRemains, boolean isKept) {
+        observeTwoEpochs(Map.of());
+        if (stops) diverge(1, 10);
+        when(metadataCache().contains(topicPartition().topic())).thenReturn(topicRemains);
+        var log = partition().localLogOrException();
+        var removal = asScala(Set.of(new StopPartition(topicPartition(), true, false, false))).toSet();
+
+        withReplicaManager(replicas -> Reflect.call(replicas, "stopPartitions", removal));
+
+        assertTrue(log.dir().getName().endsWith(isKept ? "-stray" : "-delete"), log.dir().getName());
     }
 
     @Test
@@ -326,5 +352,6 @@ public class TruncationTest extends PartitionFixture {
         diverge(epoch, leaderEnd);
         assertEquals(end, logEnd());
         assertFalse(isStopped());
+        assertEquals(end == 0, oldCopyBytes() > 0);
     }
 }
