@@ -97,9 +97,12 @@ func truncateAGap(c guardedCluster) {
 	c.AwaitLeader(topic, 2)
 	c.Restart(4)
 
-	c.requireNoRecopy(topic)
-	require.Empty(c, c.logLines(4, topic, refusalMessage))
+	c.awaitFetches(4, topic)
 	c.requireOnSomeDisk(topic, kept)
+	if c.profile == versions.Minimal { // the full profile takes the gap for a loss, and stops
+		c.requireNoRecopy(topic)
+		require.Empty(c, c.logLines(4, topic, refusalMessage))
+	}
 }
 
 // restartBriefly lets the observer return to a gap, but before any tombstone can have expired.
@@ -124,8 +127,14 @@ func copySlowly(c guardedCluster) {
 	)
 	// Kafka averages the rate over ten seconds, so it sends half of the log at once, and then pauses.
 	c.SetOnBrokers("leader.replication.throttled.rate", "300000", 5)
-	c.Create(topic, []int32{5},
-		eagerCompaction(tombstonesLast(shortRetention), "leader.replication.throttled.replicas=*")...)
+	c.SetOnBrokers("follower.replication.throttled.rate", "300000", 4) // a leader exempts an observer with little lag
+	c.Create(topic, []int32{5}, eagerCompaction(tombstonesLast(shortRetention))...)
+	altered, err := c.Admin.AlterTopicConfigs(c.Context(), []kadm.AlterConfig{
+		{Name: "leader.replication.throttled.replicas", Value: kadm.StringPtr("*")},
+		{Name: "follower.replication.throttled.replicas", Value: kadm.StringPtr("*")},
+	}, topic)
+	require.NoError(c, err)
+	require.NoError(c, altered[0].Err)
 	client := c.Client(kgo.DisableIdempotentWrite())
 	for round := range rounds {
 		require.NoError(c, c.Produce(client, topic, "filler", 1))
