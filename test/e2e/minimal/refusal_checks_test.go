@@ -139,7 +139,8 @@ func (c guardedCluster) requireKept(topic string, acknowledged framework.Batches
 		})
 		if c.profile == versions.Minimal {
 			c.requireStopped(broker, topic, acknowledged)
-			require.Regexp(c, fmt.Sprintf(`^\d+:%d:unsaved$`, fork), c.divergence(broker, topic))
+			// With ZooKeeper, a broker that starts does not learn the epoch of a partition without a leader.
+			require.Regexp(c, fmt.Sprintf(`^(-1|\d+):%d:unsaved$`, fork), c.divergence(broker, topic))
 		}
 	}
 	c.requireOnSomeDisk(topic, acknowledged)
