@@ -59,7 +59,7 @@ func TestAnInterruptedElectionRewindsAfterTheOldBrokersHaveTakenOver(t *testing.
 		c.Kill(1, 2, 3)
 		c.Resume(4)
 
-		ctx, interrupt := context.WithCancel(t.Context())
+		ctx, interrupt := context.WithCancel(c.T.Context())
 		c.AfterChange(func() {
 			if c.Partition("orders", 0).Leader == 4 {
 				interrupt()

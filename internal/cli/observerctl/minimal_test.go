@@ -161,7 +161,7 @@ func TestAdviceWithTheMinimalProfile(t *testing.T) {
 		{
 			"all full replicas are lost",
 			func(c *ctltest.Incident) { c.Kill(1, 2, 3) },
-			kinds{advice.StartBrokers, advice.Demote},
+			kinds{advice.StartBrokers, advice.StopBrokers, advice.Elect},
 		},
 		{
 			"a topic has no observer",
