@@ -20,6 +20,18 @@ anchors:
 - hunk: tombstones
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
+- hunk: lost-start/declare
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
+  older: [{releases: "<4", from: Option(log.leaderEpochCache), to: log.leaderEpochCache}]
+- hunk: lost-start
+  at: "val initialLogStartOffset ="
+  replace: localLog.logStartOffset
+- hunk: lost-start/delete
+  after: "leaderLog.maybeIncrementLogStartOffset(convertedOffset,"
+  older:
+  - {releases: "<4", from: Option(leaderLog.leaderEpochCache), to: leaderLog.leaderEpochCache}
+  - {releases: "<3.8", from: AsyncFlush, to: ""}
 - hunk: move-files
   before: "logManager.replaceCurrentWithFutureLog(topicPartition)"
 - hunk: lag

@@ -133,6 +133,43 @@ def renewCaughtUp(answeredMs: java.util.function.LongSupplier): Unit =
 
 // endregion
 
+// region lost-start/declare: deleting records also deletes their leader epochs, but losing a segment file does not
+@volatile private var confirmedStart = 0L
+
+/** The offset at which the log should start. Tiered storage is exempt, because it restores older epochs. */
+private def intendedStart(log: UnifiedLog, start: Long): Long =
+  if (start == confirmedStart || !hasObserverList || log.remoteLogEnabled() || log.config.uncleanLeaderElectionEnable) start
+  else {
+    val first = Option(log.leaderEpochCache).map(_.earliestEntry).filter(_.isPresent).fold(start)(_.get.startOffset)
+    if (first >= start) confirmedStart = start
+    first.min(start)
+  }
+
+/** The value of observer.state.lost-start.TOPIC-PARTITION, while this leader lacks its first records. */
+def lostStart: Option[Long] = leaderLogIfLocal.flatMap { log =>
+  val start = log.logStartOffset
+  Some(intendedStart(log, start)).filter(_ < start)
+}
+
+/** Followers delete the records below this offset. One that is behind the real start would delete its whole log. */
+private def startForFollower(log: UnifiedLog, fetchOffset: Long): Long = {
+  val start = log.logStartOffset
+  val intended = intendedStart(log, start)
+  if (intended < start && fetchOffset < start)
+    throw new ReplicaNotAvailableException(s"$topicPartition has lost its records from $intended until $start")
+  intended
+}
+
+// endregion
+
+// region lost-start: a leader that has lost its first segments does not make its followers delete theirs
+if (fetchIsolation == FetchIsolation.LOG_END) startForFollower(localLog, fetchOffset) else UPSTREAM
+// endregion
+
+// region lost-start/delete: DeleteRecords gives those records up, even if it does not move the start of the log
+if (lostStart.isDefined) Option(leaderLog.leaderEpochCache).foreach(_.truncateFromStartAsyncFlush(convertedOffset))
+// endregion
+
 // region move-files: the files of the patch move to another log directory with the log
 log.foreach(current => ObserverCell.copyAll(current.dir, futurePartitionLog.dir))
 // endregion
@@ -198,6 +235,8 @@ if (isNewLeaderEpoch) leaderAnsweredMs = time.hiResClockMs
 // region succession/declare: the replica fetcher consults these before it truncates the log
 val truncationGuard = new ObserverTruncationGuard
 val savedRecords = new ObserverSavedRecords(topicPartition)
+
+private def hasObserverList: Boolean = ObserverReplicas.of(topic).isConfigured
 
 /** The value of observer.state.diverged.TOPIC-PARTITION, while this replica is stopped. */
 def divergence: Option[String] = Option(truncationGuard.stop).map(stop => stop.describe(tailOf(stop)))
@@ -265,7 +304,7 @@ def lostFrom(lastEpoch: Int): Long =
 def awaitsElection(lastEpoch: Int, from: Long): Boolean = failoverAfter(lastEpoch).exists(from < _.getValue) &&
   ObserverFailovers.current.hasOtherWinner(topicId.get.toString, partitionId, leaderReplicaIdOpt.getOrElse(-1))
 
-private def failoverAfter(lastEpoch: Int) = topicId.filter(_ => ObserverReplicas.of(topic).isConfigured)
+private def failoverAfter(lastEpoch: Int) = topicId.filter(_ => hasObserverList)
   .flatMap(id => Option(ObserverFailovers.current.after(id.toString, partitionId, lastEpoch)))
 
 /** Whether this log contains a supposedly lost record, which means that the recorded failover never took place. */
@@ -317,7 +356,7 @@ private def restoreEpochs(log: UnifiedLog): Unit = Option(log.leaderEpochCache).
 
 // region restore-epochs: Kafka cannot detect that a log has diverged if its leader epochs are missing
 try {
-  if (ObserverReplicas.of(topic).isConfigured) restoreEpochs(log)
+  if (hasObserverList) restoreEpochs(log)
 } catch {
   // Any other kind of exception would keep the broker's remaining partitions from starting.
   case e: org.apache.kafka.common.KafkaException =>

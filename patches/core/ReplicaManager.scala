@@ -61,6 +61,8 @@ metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
 ObserverState.register(config.brokerId, "node", entries => ObserverState.describeNode(entries))
 ObserverState.register(config.brokerId, "diverged", entries =>
   onlinePartitionsIterator.foreach(partition => partition.divergence.foreach(entries.add(partition.topicPartition, _))))
+ObserverState.register(config.brokerId, "lost-start", entries =>
+  leaderPartitionsIterator.foreach(partition => partition.lostStart.foreach(entries.add(partition.topicPartition, _))))
 
 // endregion
 

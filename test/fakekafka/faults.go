@@ -210,6 +210,17 @@ func (c *Cluster) ExpireOn(topic string, offset int64, brokers ...int32) {
 	}
 }
 
+// LoseStart makes a broker lose the segments of a topic below an offset.
+func (c *Cluster) LoseStart(topic string, offset int64, broker int32) {
+	defer c.lock()()
+	for _, p := range c.topic(topic).partitions {
+		l := p.logs[broker]
+		start := l.start
+		l.advanceStart(offset)
+		l.lostStart = &start
+	}
+}
+
 // DeleteRecords deletes the committed records of a topic below an offset, on its online replicas.
 func (c *Cluster) DeleteRecords(topic string, offset int64) {
 	c.eachOnlineLog(topic, func(l *log) { l.advanceStart(min(offset, l.highWatermark)) })

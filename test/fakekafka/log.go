@@ -50,6 +50,8 @@ type log struct {
 	// refusal is set while the minimal profile has stopped the replica. committed is the highest high watermark so far.
 	refusal   *refusal
 	committed int64
+	// lostStart is where the log should start, if it has lost its first segments.
+	lostStart *int64
 	// guardedForObserver is set if an observer was in the ISR when the replica stopped.
 	guardedForObserver bool
 
@@ -154,6 +156,9 @@ func (l *log) truncate(offset int64) {
 
 // advanceStart deletes the records below offset.
 func (l *log) advanceStart(offset int64) {
+	if offset >= l.start {
+		l.lostStart = nil
+	}
 	if offset <= l.start {
 		return
 	}

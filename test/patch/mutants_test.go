@@ -109,6 +109,12 @@ var mutants = map[build][]mutant{
 			to:   "truncateTo(0,",
 		},
 		{hook: "set-aside", test: "TruncationTest#aReassignmentSetsAStoppedReplicaAside(boolean,boolean,boolean)"},
+		{
+			hook: "lost-start",
+			test: "LostStartTest#followersKeepWhatTheLeaderHasLost",
+			from: "first.min(start)",
+			to:   "first.max(start)",
+		},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{
 			hook: "placer",

@@ -206,6 +206,18 @@ func TestAReplicaThatKeepsLessIsDegradedInAnyRole(t *testing.T) {
 	}
 }
 
+func TestALeaderThatHasLostItsFirstSegments(t *testing.T) {
+	onBothProfiles(t, "", func(c ctltest.Console) {
+		c.Run(exit.Done, "protect --all --observer 4")
+		c.LoseStart("orders", 3, c.Partition("orders", 0).Leader)
+		c.Run(exit.Failed, "status", "orders-0 (offsets 0 to 2)")
+		assert.Equal(c.T, []status.ID{"leader-starts-late"}, c.Status(exit.Failed).Findings.IDs())
+
+		c.DeleteRecords("orders", 3)
+		c.Status(exit.Done)
+	})
+}
+
 func TestTheLeadersRetentionDecidesWhetherAReplicaStartsLate(t *testing.T) {
 	withOneObserver(t, func(c ctltest.Console) {
 		c.SetBootstrap(4) // describes the topic with its own retention

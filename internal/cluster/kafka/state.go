@@ -45,6 +45,8 @@ type BrokerState struct {
 	// Stopped holds the replicas that the patch's truncation guard has stopped, because they contain records that their
 	// leader lacks.
 	Stopped map[PartitionID]StoppedReplica
+	// LostStart holds the offset at which a log should start, if this broker leads it and has lost its first segments.
+	LostStart map[PartitionID]int64
 	// Cordoned reports that all log directories are cordoned, so that the broker gets no new replicas (KIP-1066).
 	Cordoned bool
 	// MinISR is the broker's default min.insync.replicas.
@@ -231,6 +233,7 @@ func parseState(entries map[string]string) BrokerState {
 	state := BrokerState{
 		Answered:      true,
 		Stopped:       map[PartitionID]StoppedReplica{},
+		LostStart:     map[PartitionID]int64{},
 		Cordoned:      slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
 		FetchWait:     milliseconds(FetchWaitKey).Value,
 		MetadataIdle:  milliseconds(MetadataIdleKey),
@@ -274,8 +277,8 @@ func parseState(entries map[string]string) BrokerState {
 	return state
 }
 
-// add parses an entry KIND.SUBJECT. It returns false if a "saved" or "diverged" entry is malformed, because ignoring
-// that entry would hide lost records. Other malformed entries are ignored.
+// add parses an entry KIND.SUBJECT. It returns false if an entry about lost records is malformed, because ignoring
+// it would hide them. Other malformed entries are ignored.
 func (b *BrokerState) add(entry, value string) bool {
 	kind, subject, _ := strings.Cut(entry, ".")
 	if kind == "saved" {
@@ -294,6 +297,10 @@ func (b *BrokerState) add(entry, value string) bool {
 		stopped, valid := parseStopped(value)
 		b.Stopped[id] = stopped
 		return valid
+	case "lost-start":
+		start, err := strconv.ParseInt(value, 10, 64)
+		b.LostStart[id] = start
+		return err == nil
 	case "fencing":
 		if lease, valid := parseLease(value); valid {
 			b.Leases[id] = lease

@@ -95,6 +95,7 @@ var checks = [][]check{
 		{"observer-behind", Degraded, checkObserverBehind, otherRestarts},
 		{"observer-copying", Degraded, checkObserverCopying, noRestart},
 		{"retention-shorter", Degraded, checkRetentionShorter, noRestart},
+		{"leader-starts-late", Degraded, checkLeaderStartsLate, noRestart},
 		{"replica-starts-late", Degraded, checkReplicaStartsLate, noRestart},
 		{"replica-unreadable", Unknown, checkReplicaUnreadable, otherRestarts},
 		{"max-lag-near", Degraded, checkMaxLagNear, noRestart},

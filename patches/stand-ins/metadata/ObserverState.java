@@ -16,8 +16,8 @@ import java.util.function.Consumer;
 /** Exposes a node's state as read-only observer.state.* entries in DescribeConfigs, which avoids a new request type. */
 public final class ObserverState {
     public static final int GENERATION = 5;
-    /** Reports the name and the value of an entry for each replica that has stopped fetching. */
-    public static volatile Consumer<BiConsumer<String, Object>> stoppedReplicas = entries -> { };
+    /** Reports the name and the value of an entry for each replica that needs an operator. */
+    public static volatile Consumer<BiConsumer<String, Object>> replicas = entries -> { };
 
     /** Adds the entries to the result if the resource is a node. Kafka has already rejected the ids of other nodes. */
     public static void describe(DescribeConfigsResource resource, DescribeConfigsResult result) {
@@ -39,6 +39,6 @@ public final class ObserverState {
         entries.accept("node.guarded", ObserverConfig.hasList());
         entries.accept("node.problem", ObserverIds.problem());
         if (ObserverIds.isConfigured()) entries.accept("node.file", new TreeSet<>(ObserverIds.last));
-        stoppedReplicas.accept(entries);
+        replicas.accept(entries);
     }
 }
