@@ -33,7 +33,8 @@ anchors:
   - {releases: "<4", from: Option(leaderLog.leaderEpochCache), to: leaderLog.leaderEpochCache}
   - {releases: "<3.8", from: AsyncFlush, to: ""}
 - hunk: move-files
-  before: "logManager.replaceCurrentWithFutureLog(topicPartition)"
+  at: "if (log.exists(_.logEndOffset == futurePartitionLog.logEndOffset))"
+  replace: log.exists(_.logEndOffset == futurePartitionLog.logEndOffset)
 - hunk: lag
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

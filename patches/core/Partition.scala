@@ -99,16 +99,25 @@ UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.ma
 // endregion
 
 // region start-over: empties a compacted log, and keeps its old segments until it has been copied again
-private val observerOldCopy = new ObserverOldCopy
+val observerOldCopy = new ObserverOldCopy
 
 private def startOver(epoch: Int, end: Long): Unit = observerOldCopy.synchronized {
-  observerOldCopy.keep(localLogOrException.dir, epoch, end)
+  observerOldCopy.keep(localLogOrException.dir, epoch, end, getLeaderEpoch)
   truncateFullyAndStartAt(0, isFuture = false)
 }
 
 def deleteOldCopy(): Unit = log.foreach { log =>
-  def endOf(epoch: Int) = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, false).endOffset
-  observerOldCopy.deleteIfReplaced(log.dir, endOf(_))
+  observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, new ObserverOldCopy.Log {
+    override def endOfEpoch(epoch: Int): Long = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, false).endOffset
+    override def hasRecords(from: Long, until: Long): Boolean = logHasRecords(log, from, until)
+  })
+}
+
+private def logHasRecords(log: UnifiedLog, from: Long, until: Long): Boolean = {
+  val first = from.max(log.logStartOffset)
+  def isOffloaded = log.remoteLogEnabled() && first < log.localLogStartOffset()
+  def batches = log.read(first, 1, FetchIsolation.LOG_END, true).records.batches.iterator.asScala
+  first < until && (isOffloaded || batches.exists(_.baseOffset < until))
 }
 
 // endregion
@@ -170,8 +179,12 @@ if (fetchIsolation == FetchIsolation.LOG_END) startForFollower(localLog, fetchOf
 if (lostStart.isDefined) Option(leaderLog.leaderEpochCache).foreach(_.truncateFromStartAsyncFlush(convertedOffset))
 // endregion
 
-// region move-files: the files of the patch move to another log directory with the log
-log.foreach(current => ObserverCell.copyAll(current.dir, futurePartitionLog.dir))
+// region move-files: copy the patch's files before the controller hears of a move, which a restart would then complete
+(UPSTREAM && log.exists { current =>
+  val mayMove = !ObserverOldCopy.existsIn(current.dir) // hard links cannot follow
+  if (mayMove) ObserverCell.copyAll(current.dir, futurePartitionLog.dir)
+  mayMove
+})
 // endregion
 
 // Layer: visibility

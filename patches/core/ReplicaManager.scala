@@ -24,11 +24,13 @@ scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach(p
   2000L, 2000L)
 // endregion
 
-// region set-aside: a reassignment that was under way must not delete the records for which a replica has stopped
+// region set-aside: a reassignment that was under way must not delete records that the leader may lack
 partitionsToDelete.filter(tp => metadataCache.contains(tp.topic)).foreach { tp =>
   val log = logManager.getLog(tp)
+  def isStopped = new java.io.File(log.get.dir, "observer-refusal").exists
+  def hasOldCopy = scala.util.Try(ObserverOldCopy.existsIn(log.get.dir)).getOrElse(false)
   // The last argument makes Kafka rename the directory to *-stray, and keep it.
-  if (!log.isEmpty && new java.io.File(log.get.dir, "observer-refusal").exists) logManager.asyncDelete(tp, false, true, true)
+  if (!log.isEmpty && (isStopped || hasOldCopy)) logManager.asyncDelete(tp, false, true, true)
 }
 // endregion
 
@@ -61,6 +63,9 @@ metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
 ObserverState.register(config.brokerId, "node", entries => ObserverState.describeNode(entries))
 ObserverState.register(config.brokerId, "diverged", entries =>
   onlinePartitionsIterator.foreach(partition => partition.divergence.foreach(entries.add(partition.topicPartition, _))))
+ObserverState.register(config.brokerId, "old-copy", entries => onlinePartitionsIterator.foreach { partition =>
+  Option(partition.observerOldCopy.unconfirmed).foreach(entries.add(partition.topicPartition, _))
+})
 ObserverState.register(config.brokerId, "lost-start", entries =>
   leaderPartitionsIterator.foreach(partition => partition.lostStart.foreach(entries.add(partition.topicPartition, _))))
 

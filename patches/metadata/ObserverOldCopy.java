@@ -7,7 +7,7 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.function.IntToLongFunction;
+import java.util.Arrays;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -16,37 +16,59 @@ import java.util.regex.Pattern;
  * the only other copy, and can lose it meanwhile. The segments are hard links in a subdirectory, which Kafka ignores.
  */
 public final class ObserverOldCopy {
-    private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,9})-(\\d{1,18})-\\d+");
+    /** The log that replaces the old copy. */
+    public interface Log {
+        /** Returns the offset at which an epoch ends, or -1. */
+        long endOfEpoch(int epoch);
+        /** Whether there is a record in [from, until). */
+        boolean hasRecords(long from, long until);
+    }
+
+    /** The numbers are the arguments of {@link #keep}, and a random one. */
+    private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,9})-(\\d{1,18})-(\\d{1,9})-\\d+");
 
     /** False once the directory is known to have no old copy. */
     private boolean mayExist = true;
+    /** The path of an old copy whose records the present leader may lack, or null. */
+    public volatile String unconfirmed;
 
-    /** Call before emptying the log. Its valid records end at the given offset, and have at most the given epoch. */
-    public synchronized void keep(File dir, int epoch, long end) throws IOException {
+    public static boolean existsIn(File dir) throws IOException {
+        return Arrays.stream(list(dir)).anyMatch(name -> NAME.matcher(name).matches());
+    }
+
+    /**
+     * Call before emptying the log. Its valid records have at most the given epoch, and end at the given offset. The
+     * leader of leaderEpoch has all of them.
+     */
+    public synchronized void keep(File dir, int epoch, long end, int leaderEpoch) throws IOException {
         mayExist = true;
-        Path copy = Files.createTempDirectory(dir.toPath(), "observer-old-copy-" + epoch + "-" + end + "-");
+        Path copy = Files.createTempDirectory(dir.toPath(), "observer-old-copy-" + epoch + "-" + end + "-" + leaderEpoch + "-");
         for (String segment : list(dir)) {
             if (segment.endsWith(".log")) Files.createLink(copy.resolve(segment), dir.toPath().resolve(segment));
         }
     }
 
     /**
-     * Call periodically. An old copy stays for good if the leader has lost its records, because later epochs then
-     * take their offsets.
-     *
-     * @param endOfEpoch returns the offset at which an epoch ends in the new log, or -1
+     * Call periodically. A later leader may have lost the old records, and compaction makes an epoch seem to end later
+     * than it did. So under such a leader, the new log must have the last old record, or a later one of its epoch.
      */
-    public synchronized void deleteIfReplaced(File dir, IntToLongFunction endOfEpoch) throws IOException {
+    public synchronized void deleteIfReplaced(File dir, int leaderEpoch, Log log) throws IOException {
         if (!mayExist) return;
         boolean found = false;
+        String doubtful = null;
         for (String name : list(dir)) {
             Matcher copy = NAME.matcher(name);
             if (!copy.matches()) continue;
             found = true;
-            if (endOfEpoch.applyAsLong(Integer.parseInt(copy.group(1))) >= Long.parseLong(copy.group(2)))
-                Utils.delete(new File(dir, name));
+            long oldEnd = Long.parseLong(copy.group(2));
+            long newEnd = log.endOfEpoch(Integer.parseInt(copy.group(1)));
+            boolean hasSameLeader = leaderEpoch == Integer.parseInt(copy.group(3));
+            boolean isReplaced = newEnd >= oldEnd && (hasSameLeader || log.hasRecords(oldEnd - 1, newEnd));
+            if (oldEnd == 0 || isReplaced) Utils.delete(new File(dir, name));
+            else if (!hasSameLeader) doubtful = new File(dir, name).getPath();
         }
         mayExist = found;
+        unconfirmed = doubtful;
     }
 
     private static String[] list(File dir) throws IOException {

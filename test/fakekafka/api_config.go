@@ -169,8 +169,11 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		} else if l != nil && l.refusal != nil && view.online(p, b.id) {
 			add(diverged, fmt.Sprintf("%d:%d:unsaved", p.LeaderEpoch, l.refusal.fork))
 		}
-		if p.Leader == b.id && p.logs[b.id] != nil && p.logs[b.id].lostStart != nil {
-			add(fmt.Sprintf("lost-start.%s-%d", p.topic.name, p.index), fmt.Sprint(*p.logs[b.id].lostStart))
+		if l := p.logs[b.id]; l != nil && l.lostStart != nil && p.Leader == b.id {
+			add(fmt.Sprintf("lost-start.%s-%d", p.topic.name, p.index), fmt.Sprint(*l.lostStart))
+		}
+		if l := p.logs[b.id]; l != nil && l.oldCopy != "" {
+			add(fmt.Sprintf("old-copy.%s-%d", p.topic.name, p.index), l.oldCopy)
 		}
 		if isMinimal {
 			continue

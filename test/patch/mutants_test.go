@@ -157,7 +157,7 @@ var mutants = map[build][]mutant{
 			to:   "truncationGuard.isStopped()",
 		},
 		{
-			hook: "succession",
+			hook: "start-over",
 			test: "TruncationTest#removingOnlyAGapLosesNothing",
 			from: "_.baseOffset < until",
 			to:   "_.baseOffset >= 0",

@@ -76,7 +76,49 @@ func TestAnInterruptedElectionRewindsAfterTheOldBrokersHaveTakenOver(t *testing.
 
 		require.EqualValues(t, 5, c.CommittedOffset("group", "orders", 0))
 		c.Start(3)
-		require.Len(t, c.Records("orders", 0, 3), 5, "the election also applies under the new leader")
+		require.Len(t, c.Records("orders", 0, 3), 8, "nothing proves under the new leader that the election took place")
+		c.Run(exit.Done, "accept-loss --yes")
+		require.Len(t, c.Records("orders", 0, 3), 5)
+	})
+}
+
+func TestALaterRunConfirmsNoElectionThatDidNotTakePlace(t *testing.T) {
+	ctltest.WithIncident(t, minimalSpecs[0], 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.Stop(4)
+		c.Write("orders", 3)
+		c.Kill(1, 2, 3)
+		c.Start(4)
+
+		ctx, interrupt := context.WithCancel(c.T.Context())
+		c.AfterChange(interrupt)
+		c.Try(ctx, "elect", "--fenced")
+		c.AfterChange(nil)
+		c.Start(1, 2, 3)
+		require.Len(c.T, c.Records("orders", 0, 4), 8)
+
+		c.Kill(1, 2, 3)
+		c.LoseTail(3, 1, 2, 3) // the leader's log now ends where the elected one would have
+		c.Start(1, 2, 3)
+		c.Try(c.T.Context(), "elect", "--yes")
+		require.Len(c.T, c.Records("orders", 0, 4), 8)
+	})
+}
+
+func TestRestoreWaitsUntilTheGroupsWereChecked(t *testing.T) {
+	ctltest.WithIncident(t, minimalSpecs[0], 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, []int32{1, 2, 3})
+		c.Stop(4)
+		c.Write("orders", 3)
+		require.NoError(c.T, c.CommitOffset("group", "orders", 0, 8, -1))
+		c.Kill(1, 2, 3)
+		c.Start(4)
+		c.Run(exit.Failed, "elect --fenced orders")
+		c.Start(1, 2, 3)
+
+		c.Run(exit.Refused, "elect --restore")
+		c.Run(exit.Done, "elect")
+		require.EqualValues(c.T, 5, c.CommittedOffset("group", "orders", 0))
+		c.Run(exit.Done, "elect --restore")
 	})
 }
 

@@ -211,9 +211,22 @@ func TestALeaderThatHasLostItsFirstSegments(t *testing.T) {
 		c.Run(exit.Done, "protect --all --observer 4")
 		c.LoseStart("orders", 3, c.Partition("orders", 0).Leader)
 		c.Run(exit.Failed, "status", "orders-0 (offsets 0 to 2)")
-		assert.Equal(c.T, []status.ID{"leader-starts-late"}, c.Status(exit.Failed).Findings.IDs())
+		assert.Contains(c.T, c.Status(exit.Failed).Findings.IDs(), status.ID("leader-starts-late"))
 
 		c.DeleteRecords("orders", 3)
+		c.Status(exit.Done)
+	})
+}
+
+func TestAnOldCopyThatTheLeaderMayLack(t *testing.T) {
+	const directory = "/data/orders-0/observer-old-copy-0-5-0-1"
+	onBothProfiles(t, "", func(c ctltest.Console) {
+		c.Run(exit.Done, "protect --all --observer 4")
+		c.SetOldCopy("orders", 4, directory)
+		c.Run(exit.Failed, "status", directory)
+		assert.Contains(c.T, c.Status(exit.Failed).Findings.IDs(), status.ID("old-copy-kept"))
+
+		c.SetOldCopy("orders", 4, "")
 		c.Status(exit.Done)
 	})
 }

@@ -16,14 +16,17 @@ import (
 // elections, because a replica can miss several of them.
 type electedEnds map[partitionKey][]kafka.ElectedEnd
 
+// epochsOfAnElection counts the leader epochs that the new order of the replicas and the election can take.
+const epochsOfAnElection = 2
+
 type partitionKey struct {
 	topicID   string
 	partition int32
 }
 
-// settleElections returns the stored entries. For the elections of an interrupted run, it finds out from the leaders'
-// logs whether they have taken place, and removes the others from the note. It also adds the elections of a note that
-// has no entries, as in the first format.
+// settleElections returns the stored entries. An election of an interrupted run is confirmed only if its winner still
+// leads because of it: a later leader's short log could also be the result of a loss. One that an old leader has
+// overtaken is removed from the note. The elections of a note without entries, as in the first format, are added.
 func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 	ends := electedEnds{}
 	overtaken := map[kafka.PartitionID]int32{}
@@ -36,7 +39,9 @@ func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 				overtaken[id] = end.Epoch
 				continue
 			}
-			end.Winner = kafka.Value[int32]{}
+			if p.Leader == end.Winner.Value && p.LeaderEpoch <= end.Epoch+epochsOfAnElection {
+				end.Winner = kafka.Value[int32]{}
+			}
 		}
 		key := partitionKey{end.TopicID, end.Partition}
 		ends[key] = append(ends[key], end)

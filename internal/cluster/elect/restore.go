@@ -38,9 +38,9 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 		return r, advice.Refusef("transactions hang in %s, and block its read_committed consumers; %s shows how to end them",
 			textutil.Sanitize(textutil.JoinFirst(note.Hanging)), advice.Step{Kind: advice.Elect})
 	}
-	if !note.Checked && s.Topic(transactionsTopic) != nil {
-		return r, advice.Refusef("the election is unfinished, and transactions may hang; first run %s",
-			advice.Step{Kind: advice.Elect})
+	if !note.Checked {
+		return r, advice.Refusef("the election is unfinished, so groups may skip records and transactions may hang; "+
+			"first run %s", advice.Step{Kind: advice.Elect})
 	}
 	r.journal = newJournal(s)
 	after := *s
@@ -93,7 +93,7 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 		r.risks = append(r.risks, fmt.Sprintf("Replicas on %s that return with records that the new leaders lack will "+
 			"stop, and you have to choose between the logs again.", textutil.Brokers(offline)))
 	}
-	if !note.Checked || len(note.Groups) > 0 {
+	if len(note.Groups) > 0 {
 		r.risks = append(r.risks, "Groups that were not rewound can no longer be, and may skip records.")
 	}
 	return r, nil

@@ -47,6 +47,8 @@ type BrokerState struct {
 	Stopped map[PartitionID]StoppedReplica
 	// LostStart holds the offset at which a log should start, if this broker leads it and has lost its first segments.
 	LostStart map[PartitionID]int64
+	// OldCopy holds the directory with the segments of a log that has started over, if its leader may lack their records.
+	OldCopy map[PartitionID]string
 	// Cordoned reports that all log directories are cordoned, so that the broker gets no new replicas (KIP-1066).
 	Cordoned bool
 	// MinISR is the broker's default min.insync.replicas.
@@ -234,6 +236,7 @@ func parseState(entries map[string]string) BrokerState {
 		Answered:      true,
 		Stopped:       map[PartitionID]StoppedReplica{},
 		LostStart:     map[PartitionID]int64{},
+		OldCopy:       map[PartitionID]string{},
 		Cordoned:      slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
 		FetchWait:     milliseconds(FetchWaitKey).Value,
 		MetadataIdle:  milliseconds(MetadataIdleKey),
@@ -301,6 +304,8 @@ func (b *BrokerState) add(entry, value string) bool {
 		start, err := strconv.ParseInt(value, 10, 64)
 		b.LostStart[id] = start
 		return err == nil
+	case "old-copy":
+		b.OldCopy[id] = value
 	case "fencing":
 		if lease, valid := parseLease(value); valid {
 			b.Leases[id] = lease

@@ -131,27 +131,6 @@ func (f *facts) describeShortRetention(find func(p health.Partition, broker int3
 		textutil.JoinFirst(names))
 }
 
-// checkLeaderStartsLate finds the leaders that lack records which neither retention nor DeleteRecords has removed.
-func checkLeaderStartsLate(f *facts) *Finding {
-	var gaps []string
-	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
-		from, isLost := f.snapshot.States[id].LostStart[p.PartitionID()]
-		if start := p.Log(id).Start; isLost && start.Known {
-			gaps = append(gaps, fmt.Sprintf("%s (offsets %d to %d)", p.Name(), from, start.Value-1))
-			return true
-		}
-		return false
-	})
-	if len(brokers) == 0 {
-		return nil
-	}
-	finding := &Finding{Summary: subject("broker", brokers, "has", "have") + " lost old records", Nodes: brokers}
-	finding.Partitions = names
-	return finding.explain("The first segments of %s are missing on the leader, so consumers cannot read them. The "+
-		"other replicas keep theirs, and one that is behind cannot catch up.", textutil.JoinFirst(gaps)).
-		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
-}
-
 func checkReplicaStartsLate(f *facts) *Finding {
 	return ifExplained(f.describeLateStart(func(p health.Partition, id int32) bool {
 		return p.HasLeader() && p.Log(id).StartsLate && !p.Log(id).Incomplete

@@ -95,6 +95,7 @@ var checks = [][]check{
 		{"observer-behind", Degraded, checkObserverBehind, otherRestarts},
 		{"observer-copying", Degraded, checkObserverCopying, noRestart},
 		{"retention-shorter", Degraded, checkRetentionShorter, noRestart},
+		{"old-copy-kept", Degraded, checkOldCopyKept, noRestart},
 		{"leader-starts-late", Degraded, checkLeaderStartsLate, noRestart},
 		{"replica-starts-late", Degraded, checkReplicaStartsLate, noRestart},
 		{"replica-unreadable", Unknown, checkReplicaUnreadable, otherRestarts},

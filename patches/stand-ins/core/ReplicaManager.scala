@@ -1,9 +1,10 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Minimal-profile versions of hunks in patches/core/ReplicaManager.scala; see patches/series.yaml.
 
-// region state-registry: tools read the stopped replicas and the leaders that lack old records from each broker
+// region state-registry: tools read the replicas that need an operator from each broker
 ObserverState.replicas = entries => onlinePartitionsIterator.foreach { partition =>
   partition.divergence.foreach(entries.accept(s"diverged.${partition.topicPartition}", _))
+  Option(partition.observerOldCopy.unconfirmed).foreach(entries.accept(s"old-copy.${partition.topicPartition}", _))
   partition.lostStart.foreach(start => entries.accept(s"lost-start.${partition.topicPartition}", start.toString))
 }
 

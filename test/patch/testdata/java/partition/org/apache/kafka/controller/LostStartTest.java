@@ -16,6 +16,7 @@ import org.apache.kafka.common.errors.ReplicaNotAvailableException;
 import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.server.storage.log.FetchIsolation;
 import org.apache.kafka.server.storage.log.FetchParams;
+import org.apache.kafka.storage.internals.log.LogStartOffsetIncrementReason;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -32,7 +33,7 @@ public class LostStartTest extends PartitionFixture {
     public void deleteTheFirstRecords() {
         lead(List.of(LEADER, FOLLOWER), List.of(), List.of(), LEADER, FOLLOWER);
         fetch(FOLLOWER);
-        partition().deleteRecordsOnLeader(5);
+        partition().localLogOrException().maybeIncrementLogStartOffset(5, LogStartOffsetIncrementReason.SegmentDeletion);
     }
 
     /** Restores the leader epochs, which is how a log looks whose first segment was removed from the disk. */
@@ -56,7 +57,7 @@ public class LostStartTest extends PartitionFixture {
         assertThrows(ReplicaNotAvailableException.class, () -> startSeenBy(FOLLOWER, 4));
         assertEquals(5, startSeenBy(FetchRequest.CONSUMER_REPLICA_ID, 10));
         assertThrows(OffsetOutOfRangeException.class, () -> startSeenBy(FetchRequest.CONSUMER_REPLICA_ID, 4));
-        assertEquals("0", describe("observer.state").get("lost-start." + topicPartition()));
+        withReplicaManager(replicas -> assertEquals("0", describe("observer.state").get("lost-start." + topicPartition())));
     }
 
     @Test

@@ -49,6 +49,7 @@ import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.server.LeaderEndPoint;
 import org.apache.kafka.server.common.RequestLocal;
+import org.apache.kafka.server.common.StopPartition;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
 import org.apache.kafka.server.network.BrokerEndPoint;
 import org.apache.kafka.server.replica.Replica;
@@ -295,6 +296,25 @@ abstract class PartitionFixture extends AbstractPartitionTest {
     long oldCopyBytes() {
         var copies = partition().localLogOrException().dir().listFiles(file -> file.getName().startsWith("observer-old-copy"));
         return Stream.of(copies).flatMap(copy -> Stream.of(copy.listFiles())).mapToLong(File::length).sum();
+    }
+
+    /** Starts to move the log, with a copy that has caught up. Returns the other log directory. */
+    String startMove() {
+        var log = partition().localLogOrException();
+        String other = (log.parentDir().equals(logDir1().getAbsolutePath()) ? logDir2() : logDir1()).getAbsolutePath();
+        logManager().maybeUpdatePreferredLogDir(topicPartition(), other);
+        partition().maybeCreateFutureReplica(other, offsetCheckpoints(), topicId());
+        partition().truncateFullyAndStartAt(logEnd(), true, Optional.empty());
+        return other;
+    }
+
+    /** Removes the replica from this broker. Returns the new name of its directory. */
+    String removeReplica(boolean topicRemains) {
+        when(metadataCache().contains(topicPartition().topic())).thenReturn(topicRemains);
+        var log = partition().localLogOrException();
+        var removal = asScala(Set.of(new StopPartition(topicPartition(), true, false, false))).toSet();
+        withReplicaManager(replicas -> Reflect.call(replicas, "stopPartitions", removal));
+        return log.dir().getName();
     }
 
     boolean isStopped() {

@@ -19,6 +19,8 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 /** An observer of a compacted topic, whose log ends at offset 11. */
 public class TombstonesTest extends PartitionFixture {
@@ -51,7 +53,7 @@ public class TombstonesTest extends PartitionFixture {
 
     /** The old log ends at offset 12, in epoch 4. A leader that has lost it writes a later epoch at its offsets. */
     @ParameterizedTest
-    @CsvSource({"4, 5, true", "4, 11, false", "5, 20, false", "5, 5, true"})
+    @CsvSource({"4, 5, true", "4, 11, false", "5, 20, true", "5, 5, true"})
     public void theOldCopyStaysUntilTheNewOneHasItsRecords(int epoch, long offset, boolean stays) {
         receive(0, 11, 12);
         long size = partition().localLogOrException().size();
@@ -64,6 +66,36 @@ public class TombstonesTest extends PartitionFixture {
         if (epoch == 5) appendAsFollower(50, epoch);
         partition().deleteOldCopy();
         assertEquals(stays ? size : 0, oldCopyBytes());
+    }
+
+    /** The new log has offset 5 of epoch 4, and then a gap, in which the old offsets 6 to 11 may have been lost. */
+    @ParameterizedTest
+    @CsvSource({"4, false", "5, true"})
+    public void aGapReplacesTheOldCopyOnlyUnderTheSameLeader(int leaderEpoch, boolean stays) {
+        receive(0, 11, 12);
+        receive(RETENTION_MS + 1, 20, 100);
+        restart(leaderEpoch);
+        appendAsFollower(5, 4);
+        appendAsFollower(50, leaderEpoch);
+        partition().deleteOldCopy();
+        assertEquals(stays, oldCopyBytes() > 0);
+        withReplicaManager(replicas ->
+            assertEquals(stays, describe("observer.state").containsKey("old-copy." + topicPartition())));
+    }
+
+    @Test
+    public void aMoveToAnotherDirectoryWaitsForTheOldCopy() {
+        receive(0, 11, 12);
+        receive(RETENTION_MS + 1, 20, 100);
+        startMove();
+        assertFalse(partition().maybeReplaceCurrentWithFutureReplica());
+    }
+
+    @Test
+    public void aReassignmentSetsTheOldCopyAside() {
+        receive(0, 11, 12);
+        receive(RETENTION_MS + 1, 20, 100);
+        assertTrue(removeReplica(true).endsWith("-stray"));
     }
 
     @Test

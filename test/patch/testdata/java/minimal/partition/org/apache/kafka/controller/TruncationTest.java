@@ -20,7 +20,6 @@ import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetFor
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.server.ResultWithPartitions;
-import org.apache.kafka.server.common.StopPartition;
 
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -235,12 +234,13 @@ public class TruncationTest extends PartitionFixture {
     @Test
     public void aRefusalMovesToAnotherDirectory() {
         stopAt(10, Map.of());
-        var log = partition().localLogOrException();
-        String other = (log.parentDir().equals(logDir1().getAbsolutePath()) ? logDir2() : logDir1()).getAbsolutePath();
-        logManager().maybeUpdatePreferredLogDir(topicPartition(), other);
-        partition().maybeCreateFutureReplica(other, offsetCheckpoints(), topicId());
-        partition().truncateFullyAndStartAt(11, true, Optional.empty());
+        String other = startMove();
 
+        // The broker tells the controller about the move in this callback. A restart then completes it.
+        assertTrue(partition().runCallbackIfFutureReplicaCaughtUp(future -> {
+            assertTrue(Files.exists(future.dir().toPath().resolve("observer-refusal")));
+            return scala.runtime.BoxedUnit.UNIT;
+        }));
         assertTrue(partition().maybeReplaceCurrentWithFutureReplica());
         assertTrue(refusal().startsWith(other) && Files.exists(refusal()));
     }
@@ -303,13 +303,8 @@ public class TruncationTest extends PartitionFixture {
     public void aReassignmentSetsAStoppedReplicaAside(boolean stops, boolean topicRemains, boolean isKept) {
         observeTwoEpochs(Map.of());
         if (stops) diverge(1, 10);
-        when(metadataCache().contains(topicPartition().topic())).thenReturn(topicRemains);
-        var log = partition().localLogOrException();
-        var removal = asScala(Set.of(new StopPartition(topicPartition(), true, false, false))).toSet();
-
-        withReplicaManager(replicas -> Reflect.call(replicas, "stopPartitions", removal));
-
-        assertTrue(log.dir().getName().endsWith(isKept ? "-stray" : "-delete"), log.dir().getName());
+        String directory = removeReplica(topicRemains);
+        assertTrue(directory.endsWith(isKept ? "-stray" : "-delete"), directory);
     }
 
     @Test
