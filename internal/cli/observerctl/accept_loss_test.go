@@ -180,8 +180,8 @@ func TestAReplicaWhoseLeaderHasItsRecordsResumesWithoutALoss(t *testing.T) {
 	})
 }
 
-// The full replicas copy a log from which compaction has removed the observer's last epoch. The topic is no longer compacted
-// when the observer returns, so it takes that for a loss.
+// The full replicas copy a log from which compaction has removed the observer's last epoch. The topic is no longer
+// compacted when the observer returns, so it takes that for a loss.
 func TestStatusSaysThatCompactionCouldBeTheCause(t *testing.T) {
 	for name, isCompaction := range map[string]bool{"compaction": true, "a loss": false} {
 		t.Run(name, func(t *testing.T) {

@@ -50,7 +50,9 @@ func (j *journal) updates(s *kafka.Snapshot, note *operate.Election, ends electe
 }
 
 // await waits until the brokers report the updates, which this run has just written.
-func (j *journal) await(ctx context.Context, client *kafka.Client, before *kafka.Snapshot, updates kafka.ConfigUpdates) error {
+func (j *journal) await(
+	ctx context.Context, client *kafka.Client, before *kafka.Snapshot, updates kafka.ConfigUpdates,
+) error {
 	j.expected = journalConfigs(before.Observers.With(updates))
 	_, err := safety.AwaitConfig(ctx, client, updates)
 	return err

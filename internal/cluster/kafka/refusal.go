@@ -8,7 +8,8 @@ import (
 // GuardsAllReplicas reports whether every responsive broker says that it is guarded; see [Broker.Guarded].
 func (s *Snapshot) GuardsAllReplicas() bool {
 	responsive := s.responsive()
-	return len(responsive) > 0 && !slices.ContainsFunc(responsive, func(id int32) bool { return !s.Broker(id).Guarded.Value })
+	isUnguarded := func(id int32) bool { return !s.Broker(id).Guarded.Value }
+	return len(responsive) > 0 && !slices.ContainsFunc(responsive, isUnguarded)
 }
 
 // EnablesGuard reports whether brokers with the minimal profile guard their replicas under this configuration. They do

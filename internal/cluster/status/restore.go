@@ -113,9 +113,9 @@ func checkLossUncertain(f *facts) *Finding {
 	}
 	names := lo.Uniq(lo.Map(faults, func(r fault, _ int) string { return r.partition.Name() }))
 	finding := &Finding{Nodes: brokersOf(faults), Partitions: names}
-	return finding.explain("Compaction could be the cause on %s, but only if its cleanup.policy has changed from compact "+
-		"to delete during an absence of %s. Then nothing is lost, and a restore would delete newer records. Otherwise, "+
-		"the loss is real.", textutil.JoinFirst(names), textutil.Brokers(finding.Nodes))
+	return finding.explain("Compaction could be the cause on %s, but only if its cleanup.policy has changed from "+
+		"compact to delete during an absence of %s. Then nothing is lost, and a restore would delete newer records. "+
+		"Otherwise, the loss is real.", textutil.JoinFirst(names), textutil.Brokers(finding.Nodes))
 }
 
 // mayBeCompaction reports whether a stopped replica's last epoch is merely missing from the leader's log. Compaction
