@@ -198,7 +198,7 @@ var mutants = map[build][]mutant{
 		{
 			hook: "ObserverState",
 			test: "TruncationTest#aRefusalOutlastsLeadersCompactionARestartAndTheList",
-			from: "stoppedReplicas.accept(entries);",
+			from: "replicas.accept(entries);",
 			to:   "",
 		},
 	},
