@@ -40,7 +40,11 @@ func (c *Cluster) mayFollow(p *partition, broker int32) bool {
 	}
 	electedEnd := c.viewOf(broker).electedEnd(p, l, leaderEnd, fork)
 	isGivenUp := electedEnd != math.MaxInt64 || c.viewOf(broker).isAccepted(p, broker)
-	isLoss := l.refusal != nil || hasCommitted(lo.Ternary(p.topic.compact, leaderEnd, fork))
+	lostFrom := fork
+	if p.topic.compact {
+		lostFrom = leaderEnd
+	}
+	isLoss := l.refusal != nil || hasCommitted(lostFrom)
 	if isLoss && !isGivenUp {
 		if l.refusal == nil {
 			l.refusal = &refusal{leaderEpoch: p.LeaderEpoch, fork: fork}

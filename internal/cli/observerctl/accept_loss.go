@@ -103,7 +103,8 @@ func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection
 func (o *acceptLossOptions) reportNothing(
 	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot,
 ) error {
-	if silent := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !s.States[b.ID].Answered }); len(silent) > 0 {
+	silent := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !s.States[b.ID].Answered })
+	if len(silent) > 0 {
 		return errkind.Refused.Errorf("the stopped replicas of %s cannot be read: %s", textutil.Brokers(silent),
 			cmp.Or(s.States[silent[0]].Problem, "the broker does not respond"))
 	}

@@ -189,7 +189,10 @@ func TestElectFailsWhileTheLeadersAreSilent(t *testing.T) {
 	ctltest.WithIncident(t, minimalSpecs[0], 1, ctltest.OneObserver, func(c *ctltest.Incident) {
 		c.SetBootstrap(4)
 		c.Intercept(func(_ int, broker int32, _ kmsg.Request) error {
-			return lo.Ternary(1 <= broker && broker <= 3, context.DeadlineExceeded, nil)
+			if 1 <= broker && broker <= 3 {
+				return context.DeadlineExceeded
+			}
+			return nil
 		})
 
 		runElect(c, exit.Failed, "--fenced")

@@ -4,8 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/samber/lo"
-
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -30,7 +28,10 @@ type partitionKey struct {
 func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 	ends := electedEnds{}
 	overtaken := map[kafka.PartitionID]int32{}
-	topics := lo.SliceToMap(s.Topics, func(t kafka.Topic) (string, string) { return t.EncodedID(), t.Name })
+	topics := map[string]string{}
+	for _, t := range s.Topics {
+		topics[t.EncodedID()] = t.Name
+	}
 	stored := s.Observers.ElectedEnds()
 	for _, end := range stored {
 		id := kafka.PartitionID{Topic: topics[end.TopicID], Partition: end.Partition}

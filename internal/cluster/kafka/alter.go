@@ -186,8 +186,8 @@ func (c *Client) AlterConfigs(ctx context.Context, changes ...ConfigChange) erro
 	return failed.err("change the configuration of")
 }
 
-// ValidateConfigs asks whether the cluster would accept changes to topics, and changes nothing. It returns the reason for
-// each topic whose change is rejected. It leaves a missing permission to [Client.MissingPermissions].
+// ValidateConfigs asks whether the cluster would accept changes to topics, and changes nothing. It returns the reason
+// for each topic whose change is rejected. It leaves a missing permission to [Client.MissingPermissions].
 func (c *Client) ValidateConfigs(ctx context.Context, changes ...ConfigChange) (map[string]string, error) {
 	rejected := map[string]string{}
 	for batch := range slices.Chunk(changes, alterBatch) {

@@ -86,7 +86,9 @@ func (d *minimalDrill) runPlan(args ...string) drill.Output {
 		}
 	}
 	for _, r := range plan.Replicas {
-		giveUp(r.Broker, lo.Slice(before[drill.Partition{Topic: r.Topic, Index: r.Partition}][r.Broker], r.From, r.Until))
+		log := before[drill.Partition{Topic: r.Topic, Index: r.Partition}][r.Broker]
+		end := min(r.Until, len(log))
+		giveUp(r.Broker, log[min(r.From, end):end])
 	}
 	return out
 }
