@@ -77,7 +77,8 @@ func AwaitWrites(
 			return "", err
 		}
 		isFailing := func(id kafka.PartitionID) bool { return !health.IsWritable(s, id) && s.Topic(id.Topic) != nil }
-		if failing = lo.CountBy(partitions, isFailing); failing == 0 {
+		failing = lo.CountBy(partitions, isFailing)
+		if failing == 0 {
 			return "", nil
 		}
 		return "the ISRs", nil
