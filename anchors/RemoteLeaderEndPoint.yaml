@@ -1,6 +1,10 @@
 file: core/src/main/scala/kafka/server/RemoteLeaderEndPoint.scala
 import: org.apache.kafka.metadata.observer._
 anchors:
+- hunk: probe/declare
+  before: "override def fetch("
+- hunk: probe
+  after: "override def fetchEpochEndOffsets("
 - hunk: lineage-session/declare
   before: "override def fetch("
 - hunk: lineage-session

@@ -24,13 +24,29 @@ scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach(p
   2000L, 2000L)
 // endregion
 
+// region set-aside/declare: a removed replica is reported until an operator deletes its directory
+private def mayHaveLastCopy(dir: File): Boolean =
+  new File(dir, "observer-refusal").exists || scala.util.Try(ObserverOldCopy.existsIn(dir)).getOrElse(false)
+
+/** The values of observer.state.old-copy.TOPIC-PARTITION: directories with records that the leader may lack. */
+private def oldCopies: Map[String, String] = {
+  val logDirs = config.logDirs.asScala.map(new File(_).getAbsoluteFile)
+  val setAside = logDirs.filterNot(dir => logDirFailureChannel.hasOfflineLogDir(dir.getPath))
+    .flatMap(dir => Option(dir.listFiles).toList.flatten)
+    .filter(dir => dir.getName.endsWith("-stray") && mayHaveLastCopy(dir))
+    .map(dir => dir.getName.take(dir.getName.lastIndexOf('.')) -> dir.getPath)
+  val unconfirmed = onlinePartitionsIterator
+    .flatMap(partition => Option(partition.observerOldCopy.unconfirmed).map(partition.topicPartition.toString -> _))
+  setAside.toMap ++ unconfirmed
+}
+
+// endregion
+
 // region set-aside: a reassignment that was under way must not delete records that the leader may lack
 partitionsToDelete.filter(tp => metadataCache.contains(tp.topic)).foreach { tp =>
   val log = logManager.getLog(tp)
-  def isStopped = new java.io.File(log.get.dir, "observer-refusal").exists
-  def hasOldCopy = scala.util.Try(ObserverOldCopy.existsIn(log.get.dir)).getOrElse(false)
   // The last argument makes Kafka rename the directory to *-stray, and keep it.
-  if (!log.isEmpty && (isStopped || hasOldCopy)) logManager.asyncDelete(tp, false, true, true)
+  if (!log.isEmpty && mayHaveLastCopy(log.get.dir)) logManager.asyncDelete(tp, false, true, true)
 }
 // endregion
 
@@ -63,9 +79,7 @@ metricsGroup.newGauge("ObserverPatchGeneration", () => ObserverState.GENERATION)
 ObserverState.register(config.brokerId, "node", entries => ObserverState.describeNode(entries))
 ObserverState.register(config.brokerId, "diverged", entries =>
   onlinePartitionsIterator.foreach(partition => partition.divergence.foreach(entries.add(partition.topicPartition, _))))
-ObserverState.register(config.brokerId, "old-copy", entries => onlinePartitionsIterator.foreach { partition =>
-  Option(partition.observerOldCopy.unconfirmed).foreach(entries.add(partition.topicPartition, _))
-})
+ObserverState.register(config.brokerId, "old-copy", entries => oldCopies.foreach { case (tp, dir) => entries.add(tp, dir) })
 ObserverState.register(config.brokerId, "lost-start", entries =>
   leaderPartitionsIterator.foreach(partition => partition.lostStart.foreach(entries.add(partition.topicPartition, _))))
 

@@ -172,8 +172,8 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		if l := p.logs[b.id]; l != nil && l.lostStart != nil && p.Leader == b.id {
 			add(fmt.Sprintf("lost-start.%s-%d", p.topic.name, p.index), fmt.Sprint(*l.lostStart))
 		}
-		if l := p.logs[b.id]; l != nil && l.oldCopy != "" {
-			add(fmt.Sprintf("old-copy.%s-%d", p.topic.name, p.index), l.oldCopy)
+		if name := fmt.Sprintf("%s-%d", p.topic.name, p.index); b.oldCopies[name] != "" {
+			add("old-copy."+name, b.oldCopies[name])
 		}
 		if isMinimal {
 			continue

@@ -224,7 +224,11 @@ func (c *Cluster) LoseStart(topic string, offset int64, broker int32) {
 // SetOldCopy makes a broker report old segments of partition 0 that its leader may lack. "" ends the report.
 func (c *Cluster) SetOldCopy(topic string, broker int32, directory string) {
 	defer c.lock()()
-	c.topic(topic).partitions[0].logs[broker].oldCopy = directory
+	b := c.broker(broker)
+	if b.oldCopies == nil {
+		b.oldCopies = map[string]string{}
+	}
+	b.oldCopies[topic+"-0"] = directory
 }
 
 // DeleteRecords deletes the committed records of a topic below an offset, on its online replicas.

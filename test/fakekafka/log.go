@@ -52,8 +52,6 @@ type log struct {
 	committed int64
 	// lostStart is where the log should start, if it has lost its first segments.
 	lostStart *int64
-	// oldCopy is the directory with old segments that the leader may lack.
-	oldCopy string
 	// guardedForObserver is set if an observer was in the ISR when the replica stopped.
 	guardedForObserver bool
 

@@ -40,11 +40,8 @@ func (c *Cluster) mayFollow(p *partition, broker int32) bool {
 	}
 	electedEnd := c.viewOf(broker).electedEnd(p, l, leaderEnd, fork)
 	isGivenUp := electedEnd != math.MaxInt64 || c.viewOf(broker).isAccepted(p, broker)
-	lostFrom := fork
-	if p.topic.compact {
-		lostFrom = leaderEnd
-	}
-	isLoss := l.refusal != nil || hasCommitted(lostFrom)
+	hasOthers := len(leader.from(fork)) > 0 && leader.from(fork)[0].base < leaderEnd
+	isLoss := l.refusal != nil || hasCommitted(leaderEnd) || hasCommitted(fork) && hasOthers
 	if isLoss && !isGivenUp {
 		if l.refusal == nil {
 			l.refusal = &refusal{leaderEpoch: p.LeaderEpoch, fork: fork}

@@ -97,6 +97,12 @@ var mutants = map[build][]mutant{
 			to:   "epoch",
 		},
 		{
+			hook: "probe",
+			test: "TruncationTest#theLeaderIsAskedWhetherItHasAGap(java.lang.String,long,long,boolean)",
+			from: "baseOffset < until",
+			to:   "baseOffset <= until",
+		},
+		{
 			hook: "tombstones",
 			test: "TombstonesTest#aFullReplicaBehavesAsInKafka",
 			from: "log.config.compact && isObserver(localBrokerId) && ",

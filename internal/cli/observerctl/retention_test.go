@@ -222,11 +222,24 @@ func TestAnOldCopyThatTheLeaderMayLack(t *testing.T) {
 	const directory = "/data/orders-0/observer-old-copy-0-5-0-1"
 	onBothProfiles(t, "", func(c ctltest.Console) {
 		c.Run(exit.Done, "protect --all --observer 4")
-		c.SetOldCopy("orders", 4, directory)
-		c.Run(exit.Failed, "status", directory)
-		assert.Contains(c.T, c.Status(exit.Failed).Findings.IDs(), status.ID("old-copy-kept"))
+		for _, broker := range []int32{4, 5} { // 5 is no longer a replica
+			c.SetOldCopy("orders", broker, directory)
+			c.Run(exit.Failed, "status", directory)
+			assert.Contains(c.T, c.Status(exit.Failed).Findings.IDs(), status.ID("old-copy-kept"))
 
-		c.SetOldCopy("orders", 4, "")
+			c.SetOldCopy("orders", broker, "")
+			c.Status(exit.Done)
+		}
+	})
+}
+
+func TestABrokerThatAloneAllowsUncleanElections(t *testing.T) {
+	onBothProfiles(t, "", func(c ctltest.Console) {
+		c.Run(exit.Done, "protect --all --observer 4")
+		c.SetBrokerConfig(4, "unclean.leader.election.enable", "true")
+		assert.Contains(c.T, c.Status(exit.Failed).Findings.IDs(), status.ID("guard-off"))
+
+		c.SetTopicConfig("orders", "unclean.leader.election.enable", "false")
 		c.Status(exit.Done)
 	})
 }

@@ -416,6 +416,8 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 	return first
 }
 
+func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }
+
 func (t *Topic) setConfig(key, value string, isOwn bool) error {
 	switch key {
 	case ThrottledReplicas:
@@ -427,7 +429,7 @@ func (t *Topic) setConfig(key, value string, isOwn bool) error {
 		t.neverExpires = !strings.Contains(value, "delete")
 		t.ownCleanupPolicy = isOwn
 	case remoteStorageEnable:
-		t.Tiered = strings.EqualFold(value, "true")
+		t.Tiered = isTrue(value)
 	case deleteRetentionMs:
 		ms, _ := strconv.ParseInt(value, 10, 64)
 		t.DeleteRetention = time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
@@ -438,7 +440,8 @@ func (t *Topic) setConfig(key, value string, isOwn bool) error {
 		t.retentionBytes, _ = strconv.ParseInt(value, 10, 64)
 		t.ownRetentionBytes = isOwn
 	case uncleanElection:
-		t.UncleanElection = strings.EqualFold(strings.TrimSpace(value), "true")
+		t.UncleanElection = isTrue(value)
+		t.ownUncleanElection = isOwn
 	case MinISRKey:
 		n, err := strconv.ParseInt(value, 10, 32)
 		if err != nil {

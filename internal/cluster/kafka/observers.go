@@ -57,6 +57,7 @@ func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooK
 		b.Minimal = view.minimal
 		b.Guarded = view.guarded
 		b.Retention = view.retention
+		b.uncleanElection = view.uncleanElection
 		b.Unpatched = view.hidden && !view.minimal
 	}
 
@@ -82,7 +83,9 @@ type observerView struct {
 	// ignored lists the settings among those keys.
 	ignored   []string
 	retention Value[Retention]
-	err       error
+	// uncleanElection is the broker's default for the topics.
+	uncleanElection Value[bool]
+	err             error
 }
 
 // observerViews asks the live brokers concurrently, and marks the brokers that do not respond. After the first
@@ -132,7 +135,7 @@ func mostCommonConfig(views []observerView) (common map[string]string) {
 	return common
 }
 
-// observerView reads one broker's view. The profile, the file and the retention are included only with withNode.
+// observerView reads one broker's view. The profile, the file and its log settings are included only with withNode.
 func (c *Client) observerView(ctx context.Context, broker int32, withNode bool) observerView {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}
@@ -140,7 +143,7 @@ func (c *Client) observerView(ctx context.Context, broker int32, withNode bool) 
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeBroker,
 			ResourceName: fmt.Sprint(broker),
-			ConfigNames:  append([]string{nodeStateKey}, retentionKeys...),
+			ConfigNames:  append([]string{nodeStateKey, uncleanElection}, retentionKeys...),
 		})
 	}
 	resp, err := c.Ask(ctx, broker, req)
@@ -159,6 +162,8 @@ func (c *Client) observerView(ctx context.Context, broker int32, withNode bool) 
 			switch {
 			case r.ResourceName != "" && entry.Value != nil && slices.Contains(retentionKeys, entry.Name):
 				retention[entry.Name] = *entry.Value
+			case r.ResourceName != "" && entry.Value != nil && entry.Name == uncleanElection:
+				view.uncleanElection = Known(isTrue(*entry.Value))
 			case !strings.HasPrefix(entry.Name, observerPrefix):
 			case r.ResourceName != "":
 				node[entry.Name] = lo.FromPtr(entry.Value)

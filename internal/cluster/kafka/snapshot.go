@@ -102,6 +102,16 @@ type Broker struct {
 	OutdatedSettings bool
 	// Retention applies to the topics that do not override it; see [Snapshot.RetentionOf].
 	Retention Value[Retention]
+	// uncleanElection applies to the topics that do not override it; see [Snapshot.UncleanElectionOn].
+	uncleanElection Value[bool]
+}
+
+// UncleanElectionOn returns a topic's unclean.leader.election.enable on one broker. It turns off that broker's guard.
+func (s *Snapshot) UncleanElectionOn(t *Topic, broker int32) Value[bool] {
+	if t.ownUncleanElection {
+		return Known(t.UncleanElection)
+	}
+	return s.Broker(broker).uncleanElection
 }
 
 // RackUnknown reports whether the broker's rack is unknown because the broker is offline. Before Kafka 4.0 (KIP-1073),
@@ -138,9 +148,8 @@ type Topic struct {
 	// retentionMs and retentionBytes are retention.ms and retention.bytes. Negative values mean no limit.
 	retentionMs    int64
 	retentionBytes int64
-	// These report which of retention.ms, retention.bytes and cleanup.policy the topic overrides. The other values are
-	// those of the broker that has described the topic.
-	ownRetentionMs, ownRetentionBytes, ownCleanupPolicy bool
+	// These report which settings the topic overrides. The other values are those of the broker that has described it.
+	ownRetentionMs, ownRetentionBytes, ownCleanupPolicy, ownUncleanElection bool
 	// StrictMinISR reports that leaders enforce a MinISR above the replication factor, as they do before Kafka 3.7.
 	StrictMinISR bool
 	// Partitions are ordered by number.

@@ -139,6 +139,23 @@ func checkNoLease(f *facts) *Finding {
 		"were cut off. A lease stops that, unless the rack also has the controller quorum: 'observerctl policy --lease 9s'.")
 }
 
+// checkGuardOff finds the replicas whose broker allows unclean elections, although that of another replica does not.
+func checkGuardOff(f *facts) *Finding {
+	s := f.snapshot
+	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
+		forbids := func(other int32) bool { return s.UncleanElectionOn(p.Topic, other) == kafka.Known(false) }
+		return s.UncleanElectionOn(p.Topic, id).Value && slices.ContainsFunc(p.Replicas, forbids)
+	})
+	if len(brokers) == 0 || !s.Observers.EnablesGuard() {
+		return nil
+	}
+	finding := &Finding{Nodes: brokers, Partitions: names}
+	finding.Summary = subject("broker", brokers, "has", "have") + " no truncation guard"
+	return finding.explain("The replicas of %s on %s can delete committed records that a leader has lost. Remove "+
+		"unclean.leader.election.enable=true from the configuration of %[2]s; the other brokers do not have it.",
+		textutil.JoinFirst(names), textutil.Brokers(brokers))
+}
+
 func checkUncleanElection(f *facts) *Finding {
 	topics := f.topicsWhere(func(p health.Partition) bool { return p.Topic.UncleanElection && usesObservers(f, p.Topic) })
 	finding := aboutTopics(topics, advice.UncleanPromotionRisk("%s"))

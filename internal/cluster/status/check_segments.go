@@ -2,9 +2,11 @@ package status
 
 import (
 	"fmt"
+	"slices"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
 )
 
@@ -31,22 +33,27 @@ func checkLeaderStartsLate(f *facts) *Finding {
 		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
 }
 
-// checkOldCopyKept finds the compacted logs whose leader has changed while they were copied again.
+// checkOldCopyKept finds the compacted logs whose leader has changed while they were copied again, and the stopped
+// replicas that a reassignment has removed.
 func checkOldCopyKept(f *facts) *Finding {
-	var copies []string
-	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
-		directory, isKept := f.snapshot.States[id].OldCopy[p.PartitionID()]
-		if isKept {
-			copies = append(copies, fmt.Sprintf("%s on broker %d", textutil.Sanitize(directory), id))
+	var copies, names []string
+	var brokers []int32
+	keepers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(f.snapshot.States[b.ID].OldCopy) > 0 })
+	for p := range health.Partitions(f.snapshot) {
+		for _, id := range keepers {
+			if directory, isKept := f.snapshot.States[id].OldCopy[p.PartitionID()]; isKept {
+				copies = append(copies, fmt.Sprintf("%s on broker %d", textutil.Sanitize(directory), id))
+				brokers, names = insert(brokers, id), append(names, p.Name())
+			}
 		}
-		return isKept
-	})
+	}
+	names = slices.Compact(names)
 	if len(brokers) == 0 {
 		return nil
 	}
 	finding := &Finding{Nodes: brokers, Partitions: names}
 	finding.Summary = subject("broker", brokers, "keeps", "keep") + " records that a leader may lack"
-	return finding.explain("The leader of %s has changed while a replica was copying the log again. The old segments "+
-		"are in %s.", textutil.JoinFirst(names), textutil.JoinFirst(copies)).
+	return finding.explain("The leader of %s may lack records that were set aside, because a replica was removed or "+
+		"copied its log again. They are in %s.", textutil.JoinFirst(names), textutil.JoinFirst(copies)).
 		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
 }

@@ -71,6 +71,7 @@ var checks = [][]check{
 		{"file-unreadable", Degraded, checkFileUnreadable, allRestarts},
 		{"files-differ", Degraded, checkFilesDiffer, allRestarts},
 		{"guard-missing", Note, checkGuardMissing, noRestart},
+		{"guard-off", Degraded, checkGuardOff, noRestart},
 		{"broker-state-unknown", Unknown, checkBrokerStateUnknown, otherRestarts},
 		{clockBehind, Note, checkClockBehind, brokerRestarts},
 		{clockAhead, Note, checkClockAhead, noRestart},
@@ -84,7 +85,6 @@ var checks = [][]check{
 		{"writes-hanging", Failing, checkWritesHanging, otherRestarts},
 		{"records-lost", Failing, checkRecordsLost, noRestart},
 		{replicaDiverged, Degraded, checkReplicaDiverged, allRestarts},
-		{"loss-uncertain", Note, checkLossUncertain, noRestart},
 	},
 	replicaStage: {
 		{"own-throttle", Note, checkOwnThrottle, noRestart},

@@ -2,10 +2,12 @@
 // Minimal-profile versions of hunks in patches/core/ReplicaManager.scala; see patches/series.yaml.
 
 // region state-registry: tools read the replicas that need an operator from each broker
-ObserverState.replicas = entries => onlinePartitionsIterator.foreach { partition =>
-  partition.divergence.foreach(entries.accept(s"diverged.${partition.topicPartition}", _))
-  Option(partition.observerOldCopy.unconfirmed).foreach(entries.accept(s"old-copy.${partition.topicPartition}", _))
-  partition.lostStart.foreach(start => entries.accept(s"lost-start.${partition.topicPartition}", start.toString))
+ObserverState.replicas = entries => {
+  oldCopies.foreach { case (tp, dir) => entries.accept(s"old-copy.$tp", dir) }
+  onlinePartitionsIterator.foreach { partition =>
+    partition.divergence.foreach(entries.accept(s"diverged.${partition.topicPartition}", _))
+    partition.lostStart.foreach(start => entries.accept(s"lost-start.${partition.topicPartition}", start.toString))
+  }
 }
 
 // endregion

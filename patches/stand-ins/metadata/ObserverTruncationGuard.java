@@ -8,6 +8,7 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
+import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -41,6 +42,14 @@ public final class ObserverTruncationGuard {
         boolean allowsUncleanElections();
         /** Starts over; see {@link ObserverOldCopy#keep}. */
         void empty(int epoch, long end);
+    }
+
+    /** The broker that the replica follows. */
+    public interface Leader {
+        int id();
+        int epoch();
+        /** Whether the leader has a record in [from, until). Empty until it has answered that question. */
+        Optional<Boolean> hasRecords(long from, long until);
     }
 
     /** The content of the file is LEADER_EPOCH:FORK:LAST_EPOCH. LAST_EPOCH is the log's, at the time of the refusal. */
@@ -113,11 +122,12 @@ public final class ObserverTruncationGuard {
     }
 
     /**
-     * Decides whether the replica may truncate its log to match the leader's. If not, the replica is stopped.
+     * Decides whether the replica may truncate its log to match the leader's. If not, the fetcher asks again later.
      *
      * @param answer the leader's last epoch up to the one that was compared, and its end offset. Both can be -1.
      */
-    public boolean mayTruncate(int leaderId, int leaderEpoch, EpochEndOffset answer) {
+    public boolean mayTruncate(Leader leader, EpochEndOffset answer) {
+        int leaderEpoch = leader.epoch();
         long leaderEnd = answer.endOffset() >= 0 ? answer.endOffset() : Math.min(fork(), log.endOffset());
         EpochEndOffset own = log.endOfEpoch(answer.leaderEpoch());
         long from = Math.min(leaderEnd, own.endOffset() >= 0 ? own.endOffset() : log.endOffset());
@@ -126,13 +136,13 @@ public final class ObserverTruncationGuard {
         // Old message formats have no epochs. If such a log were kept, the leader's records would be appended to it.
         boolean isGuarded = ObserverConfig.hasList() && !log.allowsUncleanElections() && log.lastEpoch() >= 0;
         if (isStopped() || isGuarded) {
-            long electedEnd = electedEnd(leaderId, leaderEpoch, leaderEnd, from);
+            long electedEnd = electedEnd(leader.id(), leaderEpoch, leaderEnd, from);
             boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
             if (isAccepted || electedEnd != Long.MAX_VALUE) givenUpIn = leaderEpoch;
 
-            // Compaction can remove all records of an epoch, so the leader can lack one without having lost anything.
-            boolean isLoss = isStopped() || log.hasRecords(log.isCompacted() ? leaderEnd : from, committed);
-            if (isLoss && givenUpIn != leaderEpoch) {
+            Optional<Boolean> isLoss = givenUpIn == leaderEpoch ? Optional.of(false) : hasLost(leader, from, leaderEnd);
+            if (!isLoss.isPresent()) return false;
+            if (isLoss.get()) {
                 askFor = own.leaderEpoch();
                 if (0 <= askFor && askFor < answer.leaderEpoch()) askIn = leaderEpoch;
                 stop(leaderEpoch, from);
@@ -148,6 +158,15 @@ public final class ObserverTruncationGuard {
         }
         if (from < committed) setCommitted(from);
         return true;
+    }
+
+    /**
+     * Whether the leader has lost committed records after the offset "from". It has no later epoch before leaderEnd.
+     * That is harmless if it has nothing in between, because a copy of a compacted log can lack whole epochs.
+     */
+    private Optional<Boolean> hasLost(Leader leader, long from, long leaderEnd) {
+        if (isStopped() || log.hasRecords(leaderEnd, committed)) return Optional.of(true);
+        return log.hasRecords(from, committed) ? leader.hasRecords(from, leaderEnd) : Optional.of(false);
     }
 
     /**

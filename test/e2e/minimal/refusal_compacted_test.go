@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
@@ -81,6 +82,7 @@ func TestCompactionAfterALoss(t *testing.T) {
 		c.subtest("RestoreBringsBackOverwrittenKeys", func(c guardedCluster) {
 			restoreOverwrittenKeys(c, restored, logs[restored])
 		})
+		c.subtest("AStaleLeaderIsNotTakenForCompaction", electALongerOlderLog)
 	})
 }
 
@@ -127,6 +129,30 @@ func restoreOverwrittenKeys(c guardedCluster, topic string, elected framework.Ba
 	c.AwaitISR(topic, 1, 2, 3, 4)
 	c.Command(exit.Done, "elect", "--restore", "--yes")
 	c.requireNoNote("observer.note.elected.")
+}
+
+// electALongerOlderLog lets Kafka's own unclean election pick a former leader, which has other records where the
+// observer has its last ten. The leader's epochs look as if compaction had removed those ten.
+func electALongerOlderLog(c guardedCluster) {
+	const topic = "stale-leader"
+	replace := func(leader, successor int32) {
+		c.Kill(leader)
+		c.AwaitLeader(topic, -1)
+		c.Restart(successor)
+		_, err := c.Admin.ElectLeaders(c.Context(), kadm.ElectLiveReplica, kadm.TopicsSet{topic: {0: {}}})
+		require.NoError(c, err)
+		c.AwaitLeader(topic, successor)
+	}
+	c.Create(topic, []int32{1, 2, 4}, "cleanup.policy=compact", "min.insync.replicas=1")
+	c.commit(topic, 0, 10, 1, 2, 4)
+	c.Stop(2, 4)
+	c.commit(topic, 10, 30, 1)
+
+	replace(1, 2)
+	c.Restart(4)
+	acknowledged := c.commit(topic, 10, 20, 2, 4)
+	replace(2, 1)
+	c.requireKept(topic, acknowledged, 10, 4)
 }
 
 // requireNoNote requires that no cluster default has the prefix.

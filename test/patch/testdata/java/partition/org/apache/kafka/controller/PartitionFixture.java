@@ -19,35 +19,43 @@ import java.util.stream.Stream;
 
 import kafka.cluster.AbstractPartitionTest;
 import kafka.cluster.Partition;
+import kafka.server.BlockingSend;
 import kafka.server.ConfigHelper;
 import kafka.server.FailedPartitions;
 import kafka.server.HostedPartition;
 import kafka.server.InitialFetchState;
 import kafka.server.KafkaConfig;
 import kafka.server.OffsetTruncationState;
+import kafka.server.RemoteLeaderEndPoint;
 import kafka.server.ReplicaFetcherThread;
 import kafka.server.ReplicaManager;
 import kafka.server.builders.ReplicaManagerBuilder;
 
 import com.yammer.metrics.core.Gauge;
 
+import org.apache.kafka.clients.ClientResponse;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.errors.NotEnoughReplicasException;
 import org.apache.kafka.common.errors.NotLeaderOrFollowerException;
 import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfigsResource;
+import org.apache.kafka.common.message.FetchResponseData;
+import org.apache.kafka.common.message.ListOffsetsResponseData;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
+import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.common.replica.RackAwareReplicaSelector;
+import org.apache.kafka.common.requests.FetchResponse;
 import org.apache.kafka.common.requests.LeaderAndIsrRequest;
+import org.apache.kafka.common.requests.ListOffsetsResponse;
 import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderAndIsr;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverConfig;
-import org.apache.kafka.server.LeaderEndPoint;
+import org.apache.kafka.server.common.MetadataVersion;
 import org.apache.kafka.server.common.RequestLocal;
 import org.apache.kafka.server.common.StopPartition;
 import org.apache.kafka.server.metrics.KafkaYammerMetrics;
@@ -64,9 +72,12 @@ import scala.Option;
 
 import static org.mockito.ArgumentMatchers.any;
 import static org.mockito.ArgumentMatchers.anyInt;
+import static org.mockito.ArgumentMatchers.anyLong;
 import static org.mockito.Mockito.RETURNS_MOCKS;
+import static org.mockito.Mockito.doAnswer;
 import static org.mockito.Mockito.doReturn;
 import static org.mockito.Mockito.mock;
+import static org.mockito.Mockito.verifyNoInteractions;
 import static org.mockito.Mockito.when;
 import static scala.jdk.javaapi.CollectionConverters.asScala;
 
@@ -75,6 +86,8 @@ abstract class PartitionFixture extends AbstractPartitionTest {
     static final int LEADER = 101;
 
     final FailedPartitions failedPartitions = new FailedPartitions();
+    /** The offset of the batch with which the leader answers a probe. -1 stands for no batch. */
+    long leadersFirstOffset = 10;
 
     @BeforeEach
     public void brokersAreAlive() {
@@ -234,7 +247,8 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         doReturn(partition()).when(replicas).getPartitionOrException(any(TopicPartition.class));
         doReturn(Option.apply(partition())).when(replicas).onlinePartition(any());
         doReturn(partition().localLogOrException()).when(replicas).localLogOrException(any());
-        LeaderEndPoint leader = mock(LeaderEndPoint.class);
+        RemoteLeaderEndPoint leader = mock(RemoteLeaderEndPoint.class);
+        doAnswer(call -> askLeader(call.getArgument(2), call.getArgument(3))).when(leader).hasRecords(any(), anyInt(), anyLong(), anyLong());
         BrokerEndPoint endPoint = new BrokerEndPoint(102, "localhost", 9092);
         when(leader.brokerEndPoint()).thenReturn(endPoint);
         when(leader.isTruncationOnFetchSupported()).thenReturn(true);
@@ -244,6 +258,27 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         var state = new InitialFetchState(topicId(), endPoint, partition().getLeaderEpoch(), logEnd());
         fetcher.addPartitions(asScala(Map.of(topicPartition(), state)));
         return fetcher;
+    }
+
+    /** Asks a real end point twice, as the fetcher does. Only its connection is a mock. */
+    private Optional<Boolean> askLeader(long from, long until) {
+        var start = new ListOffsetsResponseData().setTopics(List.of(ListOffsetsResponse.singletonListOffsetsTopicResponse(
+            topicPartition(), Errors.NONE, -1, 0, 1)));
+        var batch = leadersFirstOffset < 0 ? MemoryRecords.EMPTY
+            : MemoryRecords.withRecords(leadersFirstOffset, Compression.NONE, 1, new SimpleRecord(new byte[1]));
+        var fetched = new FetchResponseData().setResponses(List.of(new FetchResponseData.FetchableTopicResponse()
+            .setPartitions(List.of(new FetchResponseData.PartitionData().setRecords(batch)))));
+        ClientResponse response = mock();
+        when(response.responseBody()).thenReturn(new ListOffsetsResponse(start), FetchResponse.of(fetched));
+        BlockingSend sender = mock();
+        when(sender.sendRequest(any())).thenReturn(response);
+
+        var leader = new RemoteLeaderEndPoint("", sender, mock(), brokerConfig(), mock(), mock(),
+            MetadataVersion::latestTesting, () -> 1L);
+        leader.hasRecords(topicPartition(), 4, from, until);
+        verifyNoInteractions(sender);
+        leader.fetchEpochEndOffsets(Map.of());
+        return leader.hasRecords(topicPartition(), 4, from, until);
     }
 
     /** This broker is elected, with replicas on 102 and 104. */

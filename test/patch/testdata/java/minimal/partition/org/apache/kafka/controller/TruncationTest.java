@@ -72,7 +72,7 @@ public class TruncationTest extends PartitionFixture {
         101,     delete,  false, 10, true
         101,     delete,  false, 11, true
         101,     compact, false, 10, true
-        101,     compact, false, 11, false
+        101,     compact, false, 11, true
         101,     delete,  true,  10, false
         103,     delete,  false, 10, true
         '',      delete,  false, 10, true
@@ -91,6 +91,23 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(stops ? 11 : 10, logEnd());
         assertEquals(stops, isStopped());
         assertEquals(stops, Files.exists(refusal()));
+    }
+
+    @ParameterizedTest
+    @CsvSource(textBlock = """
+        # cleanup.policy, the leader's first offset from 10 on (-1: throttled), end of the log, stops
+        compact, 10, 11, true
+        compact, 19, 11, true
+        compact, 20, 10, false
+        delete,  20, 10, false
+        compact, -1, 11, false
+        """)
+    public void theLeaderIsAskedWhetherItHasAGap(String policy, long leadersOffset, long end, boolean stops) {
+        observeTwoEpochs(Map.of("cleanup.policy", policy));
+        leadersFirstOffset = leadersOffset;
+        diverge(1, 20);
+        assertEquals(end, logEnd());
+        assertEquals(stops, isStopped());
     }
 
     @Test
@@ -125,6 +142,7 @@ public class TruncationTest extends PartitionFixture {
         appendAsFollower(20, 4);
         partition().localLogOrException().maybeUpdateHighWatermark(21);
         follow(6, 102);
+        leadersFirstOffset = 30;
         diverge(3, 30);
         diverge(3, 11);
         assertEquals(11, logEnd());
@@ -305,6 +323,8 @@ public class TruncationTest extends PartitionFixture {
         if (stops) diverge(1, 10);
         String directory = removeReplica(topicRemains);
         assertTrue(directory.endsWith(isKept ? "-stray" : "-delete"), directory);
+        withReplicaManager(replicas ->
+            assertEquals(isKept, describe("observer.state").getOrDefault("old-copy." + topicPartition(), "").endsWith(directory)));
     }
 
     @Test
