@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/state"
-	"observer-patch/internal/recovery/group"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 )
 
 // Event is a progress report that a failover or a salvage sends to [Operator.Notify]. This file defines the events

@@ -5,9 +5,9 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/recovery/group"
 )
 
 // Rewind holds the groups that a repair has to protect, and then repairs them. It skips the groups whose coordinators

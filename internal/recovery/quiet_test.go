@@ -7,10 +7,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/failover"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/test/fakekafka"
 )
 

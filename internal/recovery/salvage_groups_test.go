@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/recovery"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/internal/recovery/salvage"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"

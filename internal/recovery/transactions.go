@@ -9,8 +9,8 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery/store"
-	"observer-patch/internal/recovery/txn"
 )
 
 // This file repairs transactions after a loss of records. A transaction hangs if no coordinator will end it correctly,

@@ -14,8 +14,8 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/recovery/txn"
 	"observer-patch/internal/textutil"
 )
 

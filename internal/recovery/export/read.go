@@ -18,8 +18,8 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/recovery/txn"
 )
 
 // Outcome is the result of a record's transaction, according to the commit and abort markers in an export.

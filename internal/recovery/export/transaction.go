@@ -11,7 +11,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/textutil"
 )
 

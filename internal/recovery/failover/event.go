@@ -3,10 +3,10 @@ package failover
 import (
 	"time"
 
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/internal/recovery/store"
 )
 

@@ -13,16 +13,16 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/export"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/internal/recovery/store"
-	"observer-patch/internal/recovery/txn"
 	"observer-patch/internal/textutil"
 )
 

@@ -8,17 +8,17 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/internal/recovery/store"
-	"observer-patch/internal/recovery/txn"
 	"observer-patch/internal/textutil"
 )
 

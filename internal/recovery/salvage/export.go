@@ -8,15 +8,15 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/export"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/internal/recovery/store"
-	"observer-patch/internal/recovery/txn"
 )
 
 // exportResult is the result of a run's exports.

@@ -12,6 +12,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -19,7 +20,6 @@ import (
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/internal/textutil"
 )

@@ -6,9 +6,9 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka/recordbatch"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/export"
-	"observer-patch/internal/recovery/txn"
 )
 
 // transactionSearch returns a search over the leaders' logs and the exported records of __transaction_state.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/state"
-	"observer-patch/internal/recovery/group"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/textutil"
 )
 

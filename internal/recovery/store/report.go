@@ -9,8 +9,8 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery/export"
-	"observer-patch/internal/recovery/txn"
 	"observer-patch/internal/textutil"
 )
 

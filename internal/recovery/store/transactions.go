@@ -6,7 +6,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/state"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 )
 
 // Transactions converts transactions from their stored form.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/recovery/group"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/tier"

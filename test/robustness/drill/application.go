@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )

@@ -21,8 +21,8 @@ import (
 	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery/salvage"
-	"observer-patch/internal/recovery/txn"
 )
 
 // Runner runs observerctl against the drill's cluster, and answers every prompt with yes.

@@ -15,15 +15,15 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/failover"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/internal/recovery/salvage"
-	"observer-patch/internal/recovery/txn"
 	"observer-patch/internal/textutil"
 )
 

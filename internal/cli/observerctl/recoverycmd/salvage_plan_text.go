@@ -8,9 +8,9 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cli/observerctl/cmdutil"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/internal/recovery/salvage"
 	"observer-patch/internal/textutil"
 )

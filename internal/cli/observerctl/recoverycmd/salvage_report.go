@@ -18,9 +18,9 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery/export"
 	"observer-patch/internal/recovery/store"
-	"observer-patch/internal/recovery/txn"
 	"observer-patch/internal/textutil"
 )
 

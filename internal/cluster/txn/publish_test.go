@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/test/fakekafka"
 )
 

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/recovery/group"
 )
 
 func TestCommitsOfALog(t *testing.T) {

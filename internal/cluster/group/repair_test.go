@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/recovery/group"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/kafkatest"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 )
 
 var historyCount = flag.Int("histories", 150, "the number of generated histories for each kind of clock")

@@ -9,7 +9,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 )
 
 // lastCommitKey is the highest key version in [OffsetsTopic] that denotes an offset commit. Higher versions denote

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/kafkatest"
 	"observer-patch/test/framework/segment"

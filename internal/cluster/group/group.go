@@ -19,7 +19,7 @@ import (
 	"observer-patch/internal/cluster/coordinator"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 )
 
 // OffsetsTopic is the log of the group coordinators.

@@ -15,7 +15,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/kafkatest"
 	"observer-patch/test/framework/segment"

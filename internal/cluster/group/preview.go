@@ -14,7 +14,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/recovery/txn"
+	"observer-patch/internal/cluster/txn"
 )
 
 // The key versions in [OffsetsTopic] that describe a group. Each key begins with the group ID.
