@@ -3,7 +3,6 @@ package recovery
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/samber/lo"
 
@@ -15,9 +14,6 @@ import (
 
 // This file repairs transactions after a loss of records. A transaction hangs if no coordinator will end it correctly,
 // for example because its commit or abort marker was lost. See docs/full/recovery.md.
-
-// MarkerTimeout is how long a producer's coordinator may take to finish a transaction that it has already decided.
-const MarkerTimeout = 10 * time.Second
 
 // Search returns a search of the run's snapshot that reads each partition from the given broker.
 func (r *Run) Search(source func(kafka.PartitionID) int32) txn.Search {

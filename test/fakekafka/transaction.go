@@ -111,6 +111,12 @@ func (c *Cluster) initProducerID(to route, req *kmsg.InitProducerIDRequest) kmsg
 		c.producers++
 		return &kmsg.InitProducerIDResponse{ProducerID: c.producers}
 	}
+	if c.denies(kmsg.ACLResourceTypeTransactionalId, *req.TransactionalID, kmsg.ACLOperationWrite) {
+		return &kmsg.InitProducerIDResponse{ErrorCode: kerr.TransactionalIDAuthorizationFailed.Code}
+	}
+	if req.TransactionTimeoutMillis <= 0 {
+		return &kmsg.InitProducerIDResponse{ErrorCode: kerr.InvalidTransactionTimeout.Code}
+	}
 	l, err := c.leaderFor(to, c.partitionFor(TransactionsTopic, *req.TransactionalID))
 	if err != nil {
 		return &kmsg.InitProducerIDResponse{ErrorCode: kerr.NotCoordinator.Code}

@@ -40,7 +40,7 @@ func Mutates(req kmsg.Request) bool {
 		return !alter.ValidateOnly
 	}
 	if init, ok := req.(*kmsg.InitProducerIDRequest); ok {
-		return init.TransactionalID != nil
+		return init.TransactionalID != nil && init.TransactionTimeoutMillis > 0
 	}
 	return slices.Contains([]kmsg.Key{
 		kmsg.AlterPartitionAssignments, kmsg.ElectLeaders, kmsg.Produce,

@@ -13,7 +13,6 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/coordinator"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/loss"
 	"observer-patch/internal/cluster/operate"
@@ -157,7 +156,7 @@ func (o *acceptLossOptions) printResult(env *cmdutil.Env, plan *loss.Plan) error
 func (o *acceptLossOptions) printGroups(env *cmdutil.Env) (needsAttention bool, err error) {
 	r := &o.outcome.Result
 	err = printRewinds(env, r.Rewinds, "rewound")
-	failed := coordinator.FailedGroups(r.Rewinds)
+	failed := r.Failed
 	if len(failed) > 0 {
 		fmt.Fprintf(env.Out, "These groups were not rewound, and may skip new records: %s. Stop their consumers, and set "+
 			"the new commits above with kafka-consumer-groups.sh --reset-offsets.\n",

@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/coordinator"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/loss"
 	"observer-patch/internal/cluster/status"
@@ -53,8 +53,8 @@ func TestAcceptLossDeletesWhatItsPlanShows(t *testing.T) {
 		want.Directory = directory
 		require.Equal(c.T, []loss.Replica{want}, preview.Replicas)
 		require.True(c.T, strings.HasSuffix(directory, "/orders-0"), directory)
-		rewind := coordinator.Rewind{Key: coordinator.Key{Group: "billing", PartitionID: orders}, From: 4, To: 2}
-		require.Equal(c.T, []coordinator.Rewind{rewind}, preview.Rewinds)
+		rewind := group.Rewind{Key: group.Key{Group: "billing", PartitionID: orders}, From: 4, To: 2}
+		require.Equal(c.T, []group.Rewind{rewind}, preview.Rewinds)
 
 		require.Equal(c.T, c.Records("orders", 0, 1), c.Records("orders", 0, 4))
 		require.Equal(c.T, kept, c.Records("orders", 1, 4), "this partition was not selected")
@@ -88,7 +88,7 @@ func TestAcceptLossNamesARunningGroup(t *testing.T) {
 
 		outcome := runAcceptLoss(c, exit.Failed, "")
 
-		require.Equal(c.T, []string{"running"}, coordinator.FailedGroups(outcome.Rewinds))
+		require.Equal(c.T, []string{"running"}, outcome.Failed)
 	})
 }
 

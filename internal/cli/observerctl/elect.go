@@ -16,7 +16,6 @@ import (
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/cli/observerctl/recoverycmd"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/coordinator"
 	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -55,21 +54,26 @@ func NewElect(env *cmdutil.Env) *cobra.Command {
 Records that only the offline brokers have will be missing. If those brokers can return with their disks, start
 them instead.
 
-First stop the lost brokers and pass --fenced, and stop the producers and the consumers. The command then:
+First stop the lost brokers and pass --fenced, and stop the producers and the consumers. The command records
+the settings that it changes, takes the observers that it needs off the list, and lowers min.insync.replicas
+where too few replicas are left. It elects in this order:
 
-  1. records the settings that it changes, and the ends of the best logs;
-  2. lowers min.insync.replicas where too few replicas are left;
-  3. takes the observers that are needed off the list, and elects the best logs;
-  4. rewinds the stopped groups that are beyond the end of a log.
+  1. the group coordinators, after which it rewinds the groups that are beyond the end of a best log;
+  2. the other partitions, after which it ends their open transactions;
+  3. the transaction coordinators, after which it fences the producers whose outcome is in doubt.
 
-It exits with 1 if writes still fail, if it could not rewind a group, or if a transaction hangs. If it is
-interrupted, run it again. Once the lost brokers are back or replaced, --restore undoes its changes.
+The topics that a group with members reads wait until those have left, for up to 55 s. After that, they stay
+without leaders, unless --skip-group names the group.
+
+It exits with 1 if writes still fail, or if a group or a transaction needs attention. If it is interrupted, run it
+again. Once the lost brokers are back or replaced, --restore undoes its changes.
 
 With the full profile, the command changes no setting for good, and repairs running applications as 'observerctl
 failover' does. 'observerctl salvage' then finishes the recovery.
 
-Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, READ on all groups, DESCRIBE on all
-transactional IDs, and the ACLs of 'observerctl status'.`,
+Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, READ on all groups, and the ACLs of
+'observerctl status'. If a transaction is open, it also requires WRITE on all transactional IDs and, before
+Kafka 3.8, CLUSTER_ACTION.`,
 		Example: `  observerctl elect --fenced --dry-run
   observerctl elect orders:0 payments --fenced
   observerctl elect --restore`,
@@ -112,7 +116,7 @@ func (o *electOptions) run(ctx context.Context, env *cmdutil.Env, selection []st
 	case len(s.MinimalBrokers()) == 0:
 		return o.full.Run(ctx, env, client, s, selection, o.fenced, o.verbose)
 	case o.full.HasFlags():
-		return errkind.Refused.Errorf("--export-dir, --skip-export, --skip-group and --revert-failover need the full profile")
+		return errkind.Refused.Errorf("--export-dir, --skip-export and --revert-failover need the full profile")
 	}
 	return o.runElection(ctx, env, client, s, selection)
 }
@@ -144,10 +148,17 @@ func (o *electOptions) runElection(
 		}
 	}
 
+	plan.SkipGroups = o.full.SkipGroups()
+	if err := plan.Examine(ctx, client); err != nil {
+		return err
+	}
 	o.outcome.Unlisted, o.outcome.MinISR = plan.Unlist, plan.MinISR
 	steps := plan.Steps(client, &o.outcome.Result)
 	steps.Show = func() error { return o.printPlan(env, plan) }
 	done, err := o.Runner.Run(ctx, client, s, steps)
+	if err != nil && o.Runner.Confirmed {
+		_ = printRewinds(env, o.outcome.Rewinds, "rewound") // a second run will not list them
+	}
 	if err != nil && o.Runner.Confirmed && errkind.Of(err) != errkind.Refused {
 		return fmt.Errorf("%w; run the same command again to finish", operate.Interruption(err))
 	}
@@ -155,19 +166,7 @@ func (o *electOptions) runElection(
 		return err
 	}
 
-	if len(plan.Elections) > 0 {
-		fmt.Fprintf(env.Out, "%s elected\n", textutil.Count(len(plan.Elections), "leader"))
-	}
-	err = o.printApplications(env, o.KafkaFlags())
-	if failing := o.outcome.Failing; failing > 0 {
-		fmt.Fprintf(env.Out, "writes still fail on %s\n", textutil.Count(failing, "partition"))
-		err = cmp.Or(err, cli.ErrReported)
-	} else if len(plan.Elections)+len(plan.MinISR) > 0 {
-		fmt.Fprintln(env.Out, "writes work again on these partitions")
-	}
-	fmt.Fprintf(env.Out, "Until the settings are restored, the cluster is not healthy; %s shows the next steps.\n",
-		o.Quote(advice.Status))
-	return err
+	return o.printResult(env, plan)
 }
 
 func (o *electOptions) printPlan(env *cmdutil.Env, plan *elect.Plan) error {
@@ -205,41 +204,6 @@ func (o *electOptions) printObstacles(env *cmdutil.Env, plan *elect.Plan) {
 		fmt.Fprintf(env.Out, "The leaders of %s do not respond. Kafka elects no others until their sessions have expired, "+
 			"so wait for that, and run the command again.\n", cmdutil.JoinNames(names, o.verbose))
 	}
-}
-
-// printApplications prints the rewinds and the hanging transactions. It fails if an application needs attention.
-func (o *electOptions) printApplications(env *cmdutil.Env, connection string) error {
-	r := &o.outcome.Result
-	if err := printRewinds(env, r.Rewinds, "rewound"); err != nil {
-		return err
-	}
-
-	failed := coordinator.FailedGroups(r.Rewinds)
-	if len(failed) > 0 {
-		fmt.Fprintf(env.Out, "These groups were not rewound, and may skip new records: %s. Stop their consumers, wait until "+
-			"their sessions have expired, and run %s.\n", textutil.Sanitize(textutil.JoinAnd(failed)), o.Quote(advice.Elect))
-	}
-	if len(r.Unverified) > 0 {
-		fmt.Fprintf(env.Out, "These groups have read other records than the elected logs have at the same offsets: %s. "+
-			"No running replica knows where the logs begin to differ. Reset the groups to before the loss, or they skip "+
-			"records.\n", textutil.Sanitize(textutil.JoinAnd(r.Unverified)))
-	}
-	if len(r.Hanging) > 0 {
-		fmt.Fprintln(env.Out, "These transactions hang, and block read_committed consumers. They may have been committed "+
-			"in other partitions. These commands abort them:")
-	}
-	for _, t := range r.Hanging {
-		fmt.Fprintf(env.Out, "  kafka-transactions.sh %s abort --topic %s --partition %d --start-offset %d\n",
-			connection, t.Topic, t.Partition, t.FirstOffset)
-	}
-	if r.Unchecked {
-		fmt.Fprintln(env.Out, "Some coordinators are unavailable, so groups and transactions are not checked yet. Keep "+
-			"the applications stopped.")
-	}
-	if len(failed)+len(r.Unverified)+len(r.Hanging) > 0 || r.Unchecked {
-		return cli.ErrReported
-	}
-	return nil
 }
 
 func (o *electOptions) runRestore(

@@ -2,7 +2,6 @@ package observerctl_test
 
 import (
 	"context"
-	"strings"
 	"testing"
 
 	"github.com/samber/lo"
@@ -10,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/test/fakekafka"
@@ -70,7 +70,7 @@ func TestAnInterruptedElectionRewindsAfterTheOldBrokersHaveTakenOver(t *testing.
 		c.Start(1, 2)
 		c.Stop(4)
 		c.Start(4)
-		require.EqualValues(t, 8, c.CommittedOffset("group", "orders", 0))
+		require.NoError(t, c.CommitOffset("group", "orders", 0, 8, -1)) // a consumer that calls assign() is still running
 
 		runElect(c, exit.Done, "")
 
@@ -167,21 +167,15 @@ func leaveHangingTransaction(c *ctltest.Incident) {
 func TestRestoreWaitsForAHangingTransaction(t *testing.T) {
 	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
 		leaveHangingTransaction(c)
-		output := c.Run(exit.Failed, "elect --fenced --bootstrap-server kafka-4:9092 --command-config admin.properties")
-		require.Contains(c.T, strings.Join(strings.Fields(output), " "),
-			"kafka-transactions.sh --bootstrap-server kafka-4:9092 --command-config admin.properties abort")
+		c.Freeze("orders") // so that it rejects the marker
+		require.Len(c.T, runElect(c, exit.Failed, "--fenced").Hanging, 1)
 		c.Start(1, 2, 3)
 
 		c.RunReadOnly(exit.Refused, "elect --restore")
-	})
-}
-
-func TestElectNeedsToSeeAllTransactions(t *testing.T) {
-	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
-		leaveHangingTransaction(c)
-		c.Deny(fakekafka.Denial{Resource: kmsg.ACLResourceTypeTransactionalId, Name: "*", Operation: kafka.OpDescribe})
-
-		require.Equal(c.T, kafka.ToSeeAllTransactions(), runElect(c, exit.Refused, "--fenced").MissingPermissions)
+		advised := c.Status(exit.Failed).Advice[0].Steps[0]
+		require.Equal(c.T, advice.ChecksApplications, advised.Forecast.Effect)
+		c.Perform(advised)
+		c.Run(exit.Done, "elect --restore")
 	})
 }
 

@@ -13,8 +13,6 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/coordinator"
-	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
@@ -231,59 +229,25 @@ func TestAnElectedObserverKeepsTheLostRecordsOfAnotherPartition(t *testing.T) {
 	})
 }
 
-func TestElectRewindsStoppedGroupsAndNamesRunningOnes(t *testing.T) {
+func TestElectRewindsTheGroupsThatAreBeyondTheEnd(t *testing.T) {
 	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
 		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
 		c.PauseTopics(4, "orders")
 		c.Write("orders", 3)
-		running := c.NewConsumer(fakekafka.ConsumerSpec{Group: "running", Topics: []string{"orders"}, Earliest: true})
-		running.Poll()
-		require.NoError(c.T, running.Commit())
 		require.NoError(c.T, c.CommitOffset("behind", "orders", 0, 2, -1))
 		require.NoError(c.T, c.CommitOffset("stopped", "orders", 0, 8, -1))
 		c.Kill(1, 2, 3)
 		c.Resume(4)
 
-		outcome := runElect(c, exit.Failed, "--fenced")
+		runElect(c, exit.Done, "--fenced")
 
-		require.Equal(c.T, []string{"running"}, coordinator.FailedGroups(outcome.Rewinds))
 		require.EqualValues(c.T, 5, c.CommittedOffset("stopped", "orders", 0))
 		require.EqualValues(c.T, 2, c.CommittedOffset("behind", "orders", 0))
 
 		c.Write("orders", 5)
 		require.NoError(c.T, c.CommitOffset("stopped", "orders", 0, 10, -1))
-		running.Close()
-		c.Start(1, 2, 3)
-		advised := c.Status(exit.Failed).Advice[0].Steps[0]
-		require.Equal(c.T, advice.Elect, advised.Kind, "the group must be rewound before the restore")
-		c.Perform(advised)
-		require.EqualValues(c.T, 5, c.CommittedOffset("running", "orders", 0))
+		runElect(c, exit.Done, "")
 		require.EqualValues(c.T, 10, c.CommittedOffset("stopped", "orders", 0), "it has read new records")
-	})
-}
-
-func TestElectNamesHangingTransactions(t *testing.T) {
-	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
-		c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
-		committed := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "committed"})
-		require.NoError(c.T, committed.Send("orders", 0, segment.Record{Value: "its marker is lost"}))
-		open := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "open"})
-		require.NoError(c.T, open.Send("orders", 1, segment.Record{Value: "its coordinator will abort it"}))
-		c.PauseTopics(4, "orders")
-		require.NoError(c.T, committed.Commit())
-		c.Kill(1, 2, 3)
-		c.Resume(4)
-
-		hanging := runElect(c, exit.Failed, "--fenced").Hanging
-
-		require.Len(c.T, hanging, 1)
-		want := elect.Transaction{PartitionID: kafka.PartitionID{Topic: "orders"}, FirstOffset: 5}
-		want.ProducerID = hanging[0].ProducerID
-		require.Equal(c.T, want, hanging[0])
-
-		c.Start(1, 2, 3)
-		advised := c.Status(exit.Failed).Advice[0].Steps[0]
-		require.Equal(c.T, advice.ChecksApplications, advised.Forecast.Effect, "a restore would hide it")
 	})
 }
 

@@ -6,17 +6,17 @@ import (
 	"github.com/jedib0t/go-pretty/v6/table"
 
 	"observer-patch/internal/cli/observerctl/cmdutil"
-	"observer-patch/internal/cluster/coordinator"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/textutil"
 )
 
 // printRewinds prints a table, unless it would be empty. result describes the rewinds that have no problem.
-func printRewinds(env *cmdutil.Env, rewinds []coordinator.Rewind, result string) error {
+func printRewinds(env *cmdutil.Env, rewinds []group.Rewind, result string) error {
 	if len(rewinds) == 0 {
 		return nil
 	}
 	header := table.Row{"group", "partition", "commit", "new commit", "result"}
-	return cmdutil.PrintRows(env, true, rewinds, header, func(r coordinator.Rewind) table.Row {
+	return cmdutil.PrintRows(env, true, rewinds, header, func(r group.Rewind) table.Row {
 		return table.Row{textutil.Sanitize(r.Group), r.PartitionID, r.From, r.To, cmp.Or(r.Problem, result)}
 	})
 }

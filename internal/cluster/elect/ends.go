@@ -95,3 +95,9 @@ func (ends electedEnds) confirm(s *kafka.Snapshot, end operate.LogEnd) {
 		own.End, own.Winner = max(own.End, end.Offset), kafka.Value[int32]{}
 	}
 }
+
+// withdraw removes the entry of a planned election that has not taken place.
+func (ends electedEnds) withdraw(s *kafka.Snapshot, end operate.LogEnd) {
+	key := partitionKey{s.Topic(end.Topic).EncodedID(), end.Partition}
+	ends[key] = slices.DeleteFunc(ends[key], func(e kafka.ElectedEnd) bool { return e.Epoch == end.Epoch })
+}

@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/cluster/txn"
 )
 
 // KeptMinISR is a topic that needs a lower min.insync.replicas to accept writes, but does not get it.
@@ -24,6 +25,7 @@ type KeptMinISR struct {
 func (plan *Plan) lowerMinISR(selection operate.Selector) {
 	elected := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
 	lowering := operate.Lowering{}
+	plan.tooFew = map[string]bool{}
 	// Lowering the setting clears the ELR of the whole topic, so that its intact brokers are not elected when they return.
 	wouldStrand := map[string]string{}
 	for p := range health.Partitions(plan.s) {
@@ -34,6 +36,12 @@ func (plan *Plan) lowerMinISR(selection operate.Selector) {
 			plan.stranded = append(plan.stranded, p.PartitionID())
 			if running := len(p.Replicas) - lo.CountBy(p.Replicas, p.IsOffline); running < p.MinISR() {
 				lowering.Add(p.Topic, running)
+				plan.tooFew[p.Topic.Name] = true
+			}
+			// A new coordinator completes the decided transactions at once, while it is alone in the ISR. If it cannot
+			// record that, their producers are stuck until it sends another marker.
+			if p.Topic.Name == txn.StateTopic && !p.HasLeader() && p.MinISR() > 1 {
+				lowering.Add(p.Topic, 1)
 			}
 		case !p.HasLeader() && len(p.ELR)+len(p.LastLeader) > 0:
 			wouldStrand[p.Topic.Name] = fmt.Sprintf("%s would then stay without a leader when its brokers return; "+
@@ -56,17 +64,17 @@ func (plan *Plan) Validate(ctx context.Context, client *kafka.Client) error {
 func (plan *Plan) keepMinISR(reasons map[string]string) {
 	plan.MinISR = slices.DeleteFunc(plan.MinISR, func(m operate.MinISR) bool {
 		reason, isKept := reasons[m.Topic]
-		if isKept {
+		if isKept && plan.tooFew[m.Topic] {
 			plan.Kept = append(plan.Kept, KeptMinISR{Topic: m.Topic, Reason: reason})
 		}
 		return isKept
 	})
 }
 
-// expectWrites splits the stranded partitions into those that should accept writes soon, and those that cannot.
-func (plan *Plan) expectWrites() (soon, never []kafka.PartitionID) {
+// expectWrites returns the stranded partitions that have enough running replicas for their new setting.
+func (plan *Plan) expectWrites() []kafka.PartitionID {
 	kept := lo.KeyBy(plan.Kept, func(k KeptMinISR) string { return k.Topic })
-	return lo.FilterReject(plan.stranded, func(id kafka.PartitionID, _ int) bool {
+	return lo.Filter(plan.stranded, func(id kafka.PartitionID, _ int) bool {
 		p, _ := health.Find(plan.s, id)
 		return !lo.HasKey(kept, id.Topic) || len(p.Replicas)-lo.CountBy(p.Replicas, p.IsOffline) >= p.MinISR()
 	})

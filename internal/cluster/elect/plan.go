@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -39,19 +40,24 @@ type Plan struct {
 	Unanswered []kafka.PartitionID
 	// Unfenced are the unreachable brokers that may still act as leaders.
 	Unfenced []int32
+	// SkipGroups are neither awaited nor rewound. The caller sets it before [Plan.Examine].
+	SkipGroups []string
 
 	s *kafka.Snapshot
-	// note includes the changes of earlier runs. resumes is set if there were any.
-	note    operate.Election
-	resumes bool
-	ends    electedEnds
-	journal *journal
+	// note includes the changes of earlier runs. resumes is set if there were any, and wasChecked if they were finished.
+	note                operate.Election
+	resumes, wasChecked bool
+	preview             preview
+	ends                electedEnds
+	journal             *journal
 	// list holds the updates that take Unlist off the observer list, and reorder the assignments with the winners first.
 	list    kafka.ConfigUpdates
 	reorder []kafka.Assignment
 	losses  []safety.Loss
 	// stranded lists the partitions that should accept writes afterwards.
 	stranded []kafka.PartitionID
+	// tooFew has the topics that reject writes unless their min.insync.replicas is lowered.
+	tooFew map[string]bool
 }
 
 // NewPlan plans the elections of the selected partitions. The snapshot must come from [kafka.Client.Inspect].
@@ -65,6 +71,7 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 		return plan, err
 	}
 	plan.note, plan.resumes = lo.FromPtr(earlier), earlier != nil
+	plan.wasChecked = plan.note.Checked
 
 	for _, e := range triage.PlanElections(s) {
 		p, _ := health.Find(s, e.PartitionID)
@@ -139,18 +146,11 @@ func (plan *Plan) unlist() error {
 		plan.list = s.Observers.ListUpdates(kafka.ClusterDefault, remaining)
 	}
 
-	change := plan.change()
-	change.Assignments = plan.reorder
+	change := safety.Plan{Config: plan.list, Assignments: plan.reorder, Unclean: winners(plan.Elections)}
 	plan.losses = safety.Losses(s, change)
 	return safety.Refuse(lo.Filter(plan.losses, func(l safety.Loss, _ int) bool {
 		return l.Effect == safety.Unguarded && l.Reason != safety.Offline || l.Reason == safety.Unreadable
 	}))
-}
-
-// change returns the new list and the elections.
-func (plan *Plan) change() safety.Plan {
-	elections := lo.Map(plan.Elections, func(e triage.Election, _ int) safety.Election { return e.Election })
-	return safety.Plan{Config: plan.list, Unclean: elections}
 }
 
 // record adds the plan to the note. What an earlier run has changed keeps its original value.
@@ -170,8 +170,10 @@ func (plan *Plan) record() {
 	if len(plan.Elections) == 0 {
 		return
 	}
-	if note.Checked && len(note.Groups) == 0 { // the groups may have consumed new records beyond these ends since
-		note.Ends = nil
+	// The groups may have consumed new records beyond the earlier ends since. But a transaction in a partition that is
+	// elected only now can still be one that its coordinator has lost.
+	if note.Checked && len(note.Groups)+len(note.Hanging) == 0 {
+		note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool { return end.Topic != txn.StateTopic })
 	}
 	note.Elected, note.Checked, note.Groups = false, false, nil
 	ends := lo.KeyBy(note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
@@ -253,11 +255,7 @@ func (plan *Plan) risks() (risks []string) {
 	if len(tiered) > 0 {
 		risks = append(risks, advice.TieredRisk(textutil.JoinFirst(slices.Compact(tiered))))
 	}
-	if len(plan.Elections) > 0 {
-		risks = append(risks, "Stop the producers and the consumers first. New records reuse the offsets of the missing "+
-			"ones, so a consumer that keeps running can skip them.")
-	}
-	return risks
+	return append(risks, plan.applicationRisks()...)
 }
 
 // diverged formats the running replicas that differ from the best log. names is empty if there are none.

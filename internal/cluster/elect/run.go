@@ -7,65 +7,70 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/coordinator"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/triage"
-	"observer-patch/internal/errkind"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/textutil"
 )
 
-// Result is what a run has found after its elections.
+// Result is what a run has done, and what it has found afterwards.
 type Result struct {
 	// Failing counts the selected partitions that had lost their full replicas, and still reject writes.
 	Failing int `json:"failing"`
-	// Rewinds lists the commits that were beyond the end of a new leader's log.
-	Rewinds []coordinator.Rewind `json:"rewinds,omitempty"`
-	// Unverified lists the groups that may skip restored records; see [operate.LogEnd.Contradicts].
-	Unverified []string `json:"unverifiedGroups,omitempty"`
+	// Withheld lists the planned elections that did not take place, because a group could have skipped records.
+	Withheld []kafka.PartitionID `json:"withheld,omitempty"`
 	// Unchecked is set if some coordinators were unavailable, so that groups and transactions may have been overlooked.
 	Unchecked bool `json:"unchecked,omitempty"`
-	// Hanging lists the open transactions that no coordinator will end.
-	Hanging []Transaction `json:"hangingTransactions,omitempty"`
+	GroupResult
+	TransactionResult
+}
+
+// NeedsAttention reports whether writes still fail, or an application may be affected.
+func (r Result) NeedsAttention() bool {
+	groups := len(r.Running) + len(r.Failed) + len(r.Unverified)
+	transactions := len(r.Hanging) + len(r.Unfenced) + len(r.Published) + len(r.Mistaken)
+	return r.Failing+groups+transactions > 0 || r.Unchecked
+}
+
+// A run carries out a plan. A client cannot use a partition without a leader, so the order of the elections keeps
+// applications away from what is not repaired yet:
+//
+//  1. The group coordinators are elected, and the groups are rewound.
+//  2. The other partitions are elected, and their open transactions are ended.
+//  3. The transaction coordinators are elected last, because they write markers of their own at once.
+//
+// The topics that a running group reads are left out. If its members leave in time, they get a second round.
+type run struct {
+	*Plan
+	client *kafka.Client
+	result *Result
+	// now is the latest snapshot.
+	now *kafka.Snapshot
+	// waiting and unlowered are the parts of the plan that have not been carried out.
+	waiting   []triage.Election
+	unlowered []operate.MinISR
+	// withheld has the topics that the present round leaves out.
+	withheld map[string]bool
+
+	groups       groupState
+	transactions transactionState
 }
 
 // Steps returns the plan for an [operate.Runner]. Its steps fill in result.
 func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
+	r := &run{Plan: plan, client: client, result: result, now: plan.s, waiting: plan.Elections, unlowered: plan.MinISR}
 	steps := &operate.Plan{Question: plan.question(), Risks: plan.risks(), Needs: plan.needs()}
-	steps.Add("record the settings, and put the best logs first", func(ctx context.Context) error {
-		plan.note.MinISR = operate.MergeMinISR(plan.note.MinISR, plan.MinISR)
-		note, err := plan.journal.updates(plan.s, &plan.note, plan.ends)
-		if err != nil {
-			return err
-		}
-		// The order changes before the list does. Otherwise, Kafka could elect the wrong observer of a topic that allows
-		// unclean elections.
-		change := safety.Plan{Config: note, Assignments: plan.reorder}
-		if err := safety.ApplyIf(ctx, client, change, nil, plan.checkUnchanged); err != nil {
-			return err
-		}
-		return plan.journal.await(ctx, client, plan.s, note)
-	})
-	// Lower it first, because a leader below min.insync.replicas does not commit its last records.
-	if len(plan.MinISR) > 0 {
-		steps.Add("lower min.insync.replicas", func(ctx context.Context) error {
-			return operate.LowerMinISR(ctx, client, plan.MinISR)
-		})
-	}
-	steps.Add("elect the leaders", func(ctx context.Context) error { return plan.elect(ctx, client) })
-	var s *kafka.Snapshot
-	steps.Add("wait for the ISRs", func(ctx context.Context) (err error) {
-		soon, never := plan.expectWrites()
-		s, result.Failing, err = safety.AwaitWrites(ctx, client, soon)
-		result.Failing += len(never) + len(plan.Blocked) + len(plan.Unanswered)
-		return err
-	})
-	steps.Add("check groups and transactions", func(ctx context.Context) error {
-		return plan.checkApplications(ctx, client, s, result)
-	})
+	steps.Add("record the settings, and put the best logs first", r.prepare)
+	steps.Add("elect the group coordinators", r.electGroupCoordinators)
+	steps.Add("rewind the groups", r.rewindGroups)
+	steps.Add("elect the leaders", r.electLeaders)
+	steps.Add("end the open transactions, and elect their coordinators", r.repairTransactions)
+	steps.Add("wait for the running groups, and elect the leaders of their topics", r.secondRound)
+	steps.Add("check groups and transactions", r.conclude)
 	return steps
 }
 
@@ -77,91 +82,121 @@ func (plan *Plan) question() string {
 	case len(plan.MinISR) > 0:
 		return "Lower min.insync.replicas?"
 	}
-	return "Check the transactions, and rewind the stopped groups that are beyond the ends of the elected logs?"
+	return "End the hanging transactions, and rewind the stopped groups that are beyond the ends of the elected logs?"
 }
 
 func (plan *Plan) needs() []kafka.Permission {
 	lowered := lo.Map(plan.MinISR, func(m operate.MinISR, _ int) string { return m.Topic })
 	all := lo.Map(plan.s.Topics, func(t kafka.Topic, _ int) string { return t.Name })
-	return slices.Concat(
+	needs := slices.Concat(
 		operate.NeedsToConfigure(nil),
 		kafka.OnCluster(kafka.OpAlter),
 		kafka.OnTopics(all, kafka.OpDescribeConfigs, kafka.OpRead),
 		kafka.OnTopics(lowered, kafka.OpAlterConfigs),
 		kafka.ToReadGroups(kafka.Wildcard),
-		toCheckTransactions(plan.s),
 	)
+	if len(plan.preview.open) > 0 {
+		needs = append(needs, kafka.ToEndTransactions(plan.s)...)
+	}
+	return needs
 }
 
-// checkUnchanged refuses to continue if the planned winners may no longer have the best logs, or if another run
-// has changed the note.
-func (plan *Plan) checkUnchanged(now *kafka.Snapshot) error {
-	if err := plan.journal.checkUnchanged(now); err != nil {
+// CoordinatorsWork reports whether all coordinators of groups and transactions can answer and write.
+func CoordinatorsWork(s *kafka.Snapshot) bool {
+	for p := range health.Partitions(s) {
+		if isCoordinators(p.Topic.Name) && p.State() != health.Writable {
+			return false
+		}
+	}
+	return true
+}
+
+func isCoordinators(topic string) bool { return topic == group.OffsetsTopic || topic == txn.StateTopic }
+
+func (r *run) prepare(ctx context.Context) error {
+	r.note.MinISR = operate.MergeMinISR(r.note.MinISR, r.MinISR)
+	note, err := r.journal.updates(r.s, &r.note, r.ends)
+	if err != nil {
 		return err
 	}
-	for _, e := range plan.Elections {
-		p, exists := health.Find(now, e.PartitionID)
-		if !exists { // the snapshot has only the topics that the step changes
-			continue
-		}
-		if returned := lo.Reject(e.Offline, func(id int32, _ int) bool { return p.IsOffline(id) }); len(returned) > 0 {
-			return advice.Refusef("%s returned since the logs were compared, so no leader was elected; %s shows the next steps",
-				textutil.Brokers(returned), advice.Step{Kind: advice.Status})
-		}
-		if p.Log(e.Leader).End != e.Logs[0].End {
-			return errkind.Refused.Errorf("the log of %s on broker %d has changed since it was compared, so no leader was "+
-				"elected; run the command again", e, e.Leader)
+	// The order changes before the list does. Otherwise, Kafka could elect the wrong observer of a topic that allows
+	// unclean elections.
+	change := safety.Plan{Config: note, Assignments: r.reorder}
+	if err := safety.ApplyIf(ctx, r.client, change, nil, r.checkUnchanged); err != nil {
+		return err
+	}
+	if err := r.journal.await(ctx, r.client, r.s, note); err != nil {
+		return err
+	}
+	return r.awaitOrder(ctx)
+}
+
+func (r *run) electGroupCoordinators(ctx context.Context) error {
+	return r.restoreWrites(ctx, func(topic string) bool { return topic == group.OffsetsTopic })
+}
+
+func (r *run) electLeaders(ctx context.Context) error {
+	isDue := func(topic string) bool { return !isCoordinators(topic) && !r.withheld[topic] }
+	if err := r.fenceSurvivors(ctx, isDue); err != nil {
+		return err
+	}
+	return r.restoreWrites(ctx, isDue)
+}
+
+func (r *run) secondRound(ctx context.Context) error {
+	if len(r.withheld) == 0 {
+		return nil
+	}
+	for _, step := range []func(context.Context) error{r.awaitGroups, r.rewindGroups, r.electLeaders, r.repairTransactions} {
+		if err := step(ctx); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-func (plan *Plan) elect(ctx context.Context, client *kafka.Client) error {
-	if len(plan.Elections) == 0 {
-		return nil
+func (r *run) conclude(ctx context.Context) (err error) {
+	if r.now, err = r.client.Snapshot(ctx); err != nil {
+		return err
 	}
-	change := plan.change()
-	// With ZooKeeper, the brokers may learn of the new order late.
-	err := safety.Await(ctx, func() (string, error) {
-		s, err := client.Snapshot(ctx)
-		isLate := func(a kafka.Assignment) bool {
-			p := s.Partition(a.Topic, a.Partition)
-			return p != nil && !slices.Equal(p.Replicas, a.Replicas)
-		}
-		if err != nil || !slices.ContainsFunc(plan.reorder, isLate) {
-			return "", err
-		}
-		return "the new order of the replicas", nil
+	r.result.Withheld = lo.Map(r.waiting, func(e triage.Election, _ int) kafka.PartitionID { return e.PartitionID })
+	r.result.Failing = len(r.Blocked) + len(r.Unanswered) + lo.CountBy(r.stranded, func(id kafka.PartitionID) bool {
+		return !health.IsWritable(r.now, id) && r.now.Topic(id.Topic) != nil
 	})
-	if err != nil {
+	if err := r.checkGroupsAgain(ctx); err != nil {
 		return err
 	}
-	if err := safety.ApplyIf(ctx, client, change, plan.losses, plan.checkUnchanged); err != nil {
+	if err := r.findPublished(ctx); err != nil {
 		return err
 	}
-	if err := triage.AwaitLeaders(ctx, client, change); err != nil {
-		return err
+
+	r.forgetWithheld()
+	if r.result.Unchecked = r.lacksCoordinators(); !r.result.Unchecked {
+		r.note.Checked, r.note.Groups, r.note.Unfenced = true, r.groupsLeft(), r.result.Unfenced
+		r.note.Hanging = lo.Uniq(lo.Map(r.result.Hanging, func(t txn.Transaction, _ int) string { return t.String() }))
 	}
-	plan.note.Elected = true
-	for _, e := range plan.Elections {
-		plan.ends.confirm(plan.s, plan.logEnd(e))
-	}
-	return plan.journal.store(ctx, client, &plan.note, plan.ends)
+	return r.journal.store(ctx, r.client, &r.note, r.ends)
 }
 
-func (plan *Plan) checkApplications(
-	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, result *Result,
-) (err error) {
-	result.Unchecked = !CoordinatorsWork(s)
-	if !result.Unchecked {
-		if result.Hanging, err = findHanging(ctx, client, s); err != nil {
-			return err
+// lacksCoordinators is the opposite of [CoordinatorsWork], but ignores the partitions that the run has withheld.
+func (r *run) lacksCoordinators() bool {
+	for p := range health.Partitions(r.now) {
+		if isCoordinators(p.Topic.Name) && p.State() != health.Writable && !slices.Contains(r.result.Withheld, p.PartitionID()) {
+			return true
 		}
 	}
-	if err := result.rewindGroups(ctx, client, s, plan.note); err != nil || result.Unchecked {
-		return err
+	return false
+}
+
+// forgetWithheld removes from the note what the run has not carried out.
+func (r *run) forgetWithheld() {
+	for _, e := range r.waiting {
+		r.ends.withdraw(r.s, r.logEnd(e))
 	}
-	plan.note.Checked, plan.note.Groups = true, coordinator.FailedGroups(result.Rewinds)
-	plan.note.Hanging = lo.Uniq(lo.Map(result.Hanging, func(t Transaction, _ int) string { return t.String() }))
-	return plan.journal.store(ctx, client, &plan.note, plan.ends)
+	withheld := lo.Keyify(r.result.Withheld)
+	r.note.Ends = slices.DeleteFunc(r.note.Ends, func(end operate.LogEnd) bool {
+		return lo.HasKey(withheld, end.PartitionID) && end.Epoch == r.s.Partition(end.Topic, end.Partition).LeaderEpoch
+	})
+	unlowered := lo.Keyify(r.unlowered)
+	r.note.MinISR = slices.DeleteFunc(r.note.MinISR, func(m operate.MinISR) bool { return lo.HasKey(unlowered, m) })
 }

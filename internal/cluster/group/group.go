@@ -70,6 +70,9 @@ type Group struct {
 	Changes  []Change
 	// Members are known only if the group is affected. After [Repair.Apply], they are the members that were removed.
 	Members []Member
+	// HasMembers is set whether or not it is. Reads lists the topics that need a repair, and that the members may have read.
+	HasMembers bool
+	Reads      []string
 	// Subscribed is set if the group has ever had members. Consumers that call assign() are not members.
 	Subscribed bool
 	// MaySkip is set if a repair with [Repair.Start] cannot keep the group from skipping new records. Either its
@@ -120,6 +123,8 @@ type Repair struct {
 	Coordinators
 	// To returns the first lost offset of a partition, or false if the partition needs no repair.
 	To func(kafka.PartitionID) (int64, bool)
+	// Limit, if set, replaces the offset of To for a commit, whose leader epoch can show that it is not affected.
+	Limit func(Key, Commit) int64
 	// Start, if set, returns the log start offset of a partition that needs a repair. It becomes the commit of each
 	// group that reads the partition without having one, to prevent this:
 	//
@@ -144,9 +149,12 @@ type Repair struct {
 
 // resume maps an offset that was committed before the loss to the offset from which a consumer must read in order to
 // skip no record. An offset below the start of the log would trigger auto.offset.reset, which could skip to the end.
-func (r Repair) resume(id kafka.PartitionID, offset int64) (resume int64, affected bool) {
-	truncatedAt, affected := r.To(id)
-	return max(min(offset, truncatedAt), r.s.LeaderLog(id).Start.Value), affected
+func (r Repair) resume(key Key, commit Commit) (resume int64, affected bool) {
+	truncatedAt, affected := r.To(key.PartitionID)
+	if affected && r.Limit != nil {
+		truncatedAt = r.Limit(key, commit)
+	}
+	return max(min(commit.Offset, truncatedAt), r.s.LeaderLog(key.PartitionID).Start.Value), affected
 }
 
 func (r *Repair) readPending(ctx context.Context) error {
@@ -286,9 +294,10 @@ func (r Repair) plan(ctx context.Context, g *Group) error {
 	return err
 }
 
-// decide sets [Group.Affected], [Group.Changes], [Group.InTransaction] and [Group.MaySkip].
+// decide compares a group with the logs, and fills in its fields.
 func (r Repair) decide(g *Group, members []Member, commits Commits) {
 	g.Affected, g.Changes, g.InTransaction, g.hasCommits = Commits{}, nil, false, len(commits) > 0
+	g.HasMembers, g.Reads = len(members) > 0, r.topicsRead(members, commits)
 	for _, key := range lo.Union(lo.Keys(commits), lo.Keys(r.pending)) {
 		// Skip the commits of deleted topics. Kafka keeps them if the coordinator was offline during the deletion.
 		if key.Group != g.Name || r.s.Partition(key.Topic, key.Partition) == nil {
@@ -356,7 +365,7 @@ func (r Repair) change(key Key, current kafka.Value[Commit]) (change Change, nee
 		metadata: current.Value.Metadata,
 	}
 
-	if resume, affected := r.resume(key.PartitionID, change.To); affected && current.Known {
+	if resume, affected := r.resume(key, current.Value); affected && current.Known {
 		change.To = min(change.To, resume)
 	}
 
@@ -364,7 +373,7 @@ func (r Repair) change(key Key, current kafka.Value[Commit]) (change Change, nee
 	// the offset does not change. The coordinator uses the commit that is later in its log, even if the transaction
 	// completes afterwards.
 	pending, isPending := r.pending[key]
-	if resume, affected := r.resume(key.PartitionID, pending.Offset); isPending && affected && resume < pending.Offset {
+	if resume, affected := r.resume(key, pending); isPending && affected && resume < pending.Offset {
 		if !current.Known {
 			change.To = resume
 		}

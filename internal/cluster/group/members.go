@@ -117,6 +117,12 @@ func (c Coordinators) members(ctx context.Context, g Group) (members []Member, e
 	return members, cmp.Or(err, kerr.ErrorForCode(code))
 }
 
+// IsEmpty reports whether a group is known to have no members.
+func (c Coordinators) IsEmpty(ctx context.Context, g Group) bool {
+	members, err := c.members(ctx, g)
+	return err == nil && len(members) == 0
+}
+
 // evict removes members of a group. They rejoin, and start from the committed offsets.
 func (c Coordinators) evict(ctx context.Context, g Group, members []Member) error {
 	if len(members) == 0 {

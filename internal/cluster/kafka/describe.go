@@ -44,6 +44,7 @@ func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, err
 func (c *Client) readSnapshot(ctx context.Context, reached reachability, topics []string) (*Snapshot, error) {
 	features := reached.features
 	s := reached.snapshot()
+	s.markersNeedClusterAction = features.markersNeedClusterAction
 	s.CanEnableELR = features.supportsELR && !features.elr
 	if err := c.metadata(ctx, topics, s, c.anyBroker); err != nil {
 		return nil, err
@@ -274,10 +275,11 @@ func (c *Client) registry(ctx context.Context) (registry, error) {
 
 // features are the optional APIs that the cluster supports.
 type features struct {
-	kraft        bool
-	supportsELR  bool
-	elr          bool
-	strictMinISR bool
+	kraft                    bool
+	supportsELR              bool
+	elr                      bool
+	strictMinISR             bool
+	markersNeedClusterAction bool
 	// metadataOffset is the offset of the last metadata record that a KRaft broker has applied.
 	metadataOffset int64
 }
@@ -307,6 +309,11 @@ func readFeatures(ctx context.Context, broker kmsg.Requestor) (features, error) 
 	// the absence of Fetch version 16, which was also added in 3.7.
 	f.strictMinISR = slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
 		return k.ApiKey == kmsg.Fetch.Int16() && k.MaxVersion < 16
+	})
+
+	// From Kafka 3.8 on, ALTER is enough for WriteTxnMarkers. That version has also added ListTransactions version 1.
+	f.markersNeedClusterAction = slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == kmsg.ListTransactions.Int16() && k.MaxVersion < 1
 	})
 
 	const elrFeature = "eligible.leader.replicas.version"

@@ -57,9 +57,13 @@ func ToSeeAllTopics() []Permission {
 	return OnTopics(append([]string{Wildcard}, textutil.InternalTopics...), OpDescribe)
 }
 
-// ToSeeAllTransactions returns the permission without which a coordinator silently omits transactions.
-func ToSeeAllTransactions() []Permission {
-	return permissions(kmsg.ACLResourceTypeTransactionalId, []string{Wildcard}, OpDescribe)
+// ToEndTransactions returns the permissions to write markers, and to fence any producer.
+func ToEndTransactions(s *Snapshot) []Permission {
+	operation := OpAlter
+	if s.markersNeedClusterAction {
+		operation = OpClusterAction
+	}
+	return append(OnCluster(operation), permissions(kmsg.ACLResourceTypeTransactionalId, []string{Wildcard}, OpWrite)...)
 }
 
 func permissions(resource kmsg.ACLResourceType, names []string, operations ...kmsg.ACLOperation) []Permission {
@@ -133,18 +137,19 @@ func (c *Client) topicGrants(ctx context.Context, topics []string) (grants, erro
 	return granted, nil
 }
 
-// transactionGrants probes DESCRIBE. Any broker can answer, because it authorizes an ID before it looks for it.
+// transactionGrants probes WRITE with an invalid timeout, which has no effect. Any broker can answer, because it
+// authorizes an ID before it checks the request.
 func (c *Client) transactionGrants(ctx context.Context, ids []string) (grants, error) {
-	req := &kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}
-	resp, err := hedgedRequest(ctx, req, c.anyBroker, noCode[*kmsg.DescribeTransactionsResponse])
-	if err != nil {
-		return nil, err
-	}
-
 	granted := grants{}
-	for _, t := range resp.TransactionStates {
-		if t.ErrorCode != kerr.TransactionalIDAuthorizationFailed.Code {
-			granted[t.TransactionalID] = 1 << OpDescribe
+	for _, id := range ids {
+		req := kmsg.NewPtrInitProducerIDRequest()
+		req.TransactionalID, req.TransactionTimeoutMillis = &id, -1
+		resp, err := hedgedRequest(ctx, req, c.anyBroker, noCode[*kmsg.InitProducerIDResponse])
+		if err != nil {
+			return nil, err
+		}
+		if resp.ErrorCode != kerr.TransactionalIDAuthorizationFailed.Code {
+			granted[id] = 1 << OpWrite
 		}
 	}
 	return granted, nil

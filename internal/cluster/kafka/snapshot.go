@@ -56,6 +56,8 @@ type Snapshot struct {
 	HiddenRoles []string
 	// CanEnableELR reports that eligible leader replicas (KIP-966) are supported, but not enabled.
 	CanEnableELR bool
+	// markersNeedClusterAction is set before Kafka 3.8; see [ToEndTransactions].
+	markersNeedClusterAction bool
 	// ShowsRegistrations reports that Brokers includes every registered broker, even if it is fenced (KIP-1073).
 	ShowsRegistrations bool
 	Observers          Observers

@@ -13,7 +13,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
-	"observer-patch/internal/cluster/coordinator"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -44,7 +44,7 @@ type Plan struct {
 	// Replicas will follow their leaders. Blocked lists the selected replicas that cannot.
 	Replicas, Blocked []Replica
 	// Rewinds is a preview, because the groups can commit until the plan runs.
-	Rewinds []coordinator.Rewind
+	Rewinds []group.Rewind
 
 	s *kafka.Snapshot
 }
@@ -65,7 +65,7 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 			case !p.KeepsLostRecords(broker):
 			case selection.Selects(p):
 				plan.add(p, broker)
-			case p.Topic.Name == coordinator.OffsetsTopic && p.State() != health.Writable:
+			case p.Topic.Name == group.OffsetsTopic && p.State() != health.Writable:
 				omittedCoordinators = append(omittedCoordinators, p.Name())
 			}
 		}
@@ -79,7 +79,7 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 	case plan.Deletes() && len(omittedCoordinators) > 0:
 		return plan, errkind.Refused.Errorf("groups cannot be rewound while %s has stopped replicas; add %s to the "+
 			"arguments, or restore its records first", textutil.JoinFirst(slices.Compact(omittedCoordinators)),
-			coordinator.OffsetsTopic)
+			group.OffsetsTopic)
 	}
 	return plan, nil
 }
@@ -139,21 +139,26 @@ func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) {
 		}
 	}
 	if plan.Deletes() {
-		plan.Rewinds, _ = coordinator.New(client, plan.s).FindRewinds(ctx, plan.limit())
+		groups, _ := plan.repair(client, plan.s).Plan(ctx, nil)
+		plan.Rewinds = group.Rewinds(groups)
 	}
 }
 
-// limit moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit
+// repair moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit
 // has a later leader epoch than these records.
-func (plan *Plan) limit() coordinator.Limit {
-	replicas := lo.GroupBy(plan.Replicas, func(r Replica) kafka.PartitionID { return r.PartitionID })
-	return func(key coordinator.Key, commit coordinator.Commit) int64 {
+func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot) group.Repair {
+	deleting := lo.Filter(plan.Replicas, func(r Replica, _ int) bool { return r.From < r.Until })
+	replicas := lo.GroupBy(deleting, func(r Replica) kafka.PartitionID { return r.PartitionID })
+	limit := func(id kafka.PartitionID, epoch int32) int64 {
 		limit := int64(math.MaxInt64)
-		for _, r := range replicas[key.PartitionID] {
-			if r.From < r.Until {
-				limit = min(limit, operate.LogEnd{Offset: r.From, Epoch: r.lastEpoch}.Limit(commit.LeaderEpoch))
-			}
+		for _, r := range replicas[id] {
+			limit = min(limit, operate.LogEnd{Offset: r.From, Epoch: r.lastEpoch}.Limit(epoch))
 		}
 		return limit
+	}
+	return group.Repair{
+		Coordinators: group.NewCoordinators(client, s),
+		To:           func(id kafka.PartitionID) (int64, bool) { return limit(id, -1), lo.HasKey(replicas, id) },
+		Limit:        func(key group.Key, commit group.Commit) int64 { return limit(key.PartitionID, commit.LeaderEpoch) },
 	}
 }

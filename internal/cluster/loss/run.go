@@ -7,7 +7,8 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/coordinator"
+	"observer-patch/internal/cluster/group"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
@@ -19,7 +20,9 @@ const approvalsAtOnce = 5000
 
 // Result is what a run has done to the groups, and what it has found afterwards.
 type Result struct {
-	Rewinds []coordinator.Rewind `json:"rewinds,omitempty"`
+	Rewinds []group.Rewind `json:"rewinds,omitempty"`
+	// Failed lists the groups that could not be examined or rewound.
+	Failed []string `json:"failedGroups,omitempty"`
 	// Unchecked lists the partitions of __consumer_offsets whose groups could not be checked, because they reject writes.
 	Unchecked []kafka.PartitionID `json:"unchecked,omitempty"`
 	// Failing counts the plan's partitions that still reject writes.
@@ -33,7 +36,7 @@ type Result struct {
 func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	steps := &operate.Plan{Question: "Let these replicas follow their leaders?", Needs: operate.NeedsToConfigure(nil)}
 	coordinators, others := lo.FilterReject(plan.Replicas, func(r Replica, _ int) bool {
-		return r.Topic == coordinator.OffsetsTopic
+		return r.Topic == group.OffsetsTopic
 	})
 	if len(plan.Replicas) == 0 {
 		steps.Question = "Remove the decisions of an earlier run?"
@@ -53,15 +56,19 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 				"the old segments until they have, which takes disk space.")
 		}
 		topics := lo.Uniq(lo.Map(others, func(r Replica, _ int) string { return r.Topic }))
+		topics = append(topics, group.OffsetsTopic) // for the commits of open transactions
 		steps.Needs = slices.Concat(steps.Needs, kafka.OnTopics(topics, kafka.OpRead), kafka.ToReadGroups(kafka.Wildcard))
 		steps.Add("rewind the groups", func(ctx context.Context) error {
 			s, _, err := safety.AwaitWrites(ctx, client, partitionsOf(coordinators))
 			if err != nil {
 				return err
 			}
-			c := coordinator.New(client, s)
-			result.Unchecked = c.Unwritable()
-			result.Rewinds, err = c.RewindGroups(ctx, plan.limit())
+			repair := plan.repair(client, s)
+			result.Unchecked = lo.Reject(repair.Partitions(), func(id kafka.PartitionID, _ int) bool {
+				return health.IsWritable(s, id)
+			})
+			groups, err := repair.RewindIdle(ctx, nil)
+			result.Rewinds, result.Failed = group.Rewinds(groups), group.Failed(groups)
 			return err
 		})
 	}

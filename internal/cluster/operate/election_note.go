@@ -37,6 +37,8 @@ type Election struct {
 	Groups  []string `json:"groups,omitempty"`
 	// Hanging lists the partitions in which the last check has found a hanging transaction.
 	Hanging []string `json:"hanging,omitempty"`
+	// Unfenced lists the transactional IDs that the last check could not fence.
+	Unfenced []string `json:"unfenced,omitempty"`
 }
 
 // Order is the order of a partition's replicas.
@@ -89,6 +91,11 @@ func LoadElection(s *kafka.Snapshot) (*Election, error) {
 	e.MinISR = slices.DeleteFunc(e.MinISR, func(m MinISR) bool { return isNew(m.Topic) })
 	e.Ends = slices.DeleteFunc(e.Ends, func(end LogEnd) bool { return isNew(end.Topic) })
 	return e, nil
+}
+
+// IsFinished reports whether no group or transaction is left to repair.
+func (e *Election) IsFinished() bool {
+	return e.Checked && len(e.Groups)+len(e.Hanging)+len(e.Unfenced) == 0
 }
 
 // StillUnlisted returns the observers that e has taken off the list, and that are not back on it. e may be nil.

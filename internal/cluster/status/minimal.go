@@ -130,12 +130,16 @@ func checkElectionOpen(f *facts) *Finding {
 		finding.explain("Hanging transactions block the read_committed consumers of %s.",
 			textutil.Sanitize(textutil.JoinFirst(note.Hanging)))
 	}
+	if len(note.Unfenced) > 0 {
+		finding.explain("These producers are not fenced yet, and can commit incomplete transactions: %s.",
+			textutil.Sanitize(textutil.JoinFirst(note.Unfenced)))
+	}
 	if !note.Checked {
 		finding.explain("The election is unfinished. Consumer groups have not been checked yet, and may skip records.")
 	}
 
 	restore := advice.Step{Kind: advice.RestoreSettings, Forecast: advice.Forecast{Effect: advice.UndoesElection}}
-	isFinished := note.Checked && len(note.Groups)+len(note.Hanging) == 0
+	isFinished := note.IsFinished()
 	switch _, refusal := elect.PlanRestore(f.snapshot, note); {
 	case f.Leaderless > 0:
 	case !isFinished && elect.CoordinatorsWork(f.snapshot):

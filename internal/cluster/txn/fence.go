@@ -26,6 +26,9 @@ import (
 // fences the epochs that the coordinator has lost; see ObserverHold.epochToFence.
 const lastEpoch = math.MaxInt16 - 1
 
+// MarkerTimeout is how long a producer's coordinator may take to finish a transaction that it has already decided.
+const MarkerTimeout = 10 * time.Second
+
 // Producer is a transactional producer that must be fenced.
 type Producer struct {
 	// PartitionID is the coordinator's partition of [StateTopic].

@@ -42,6 +42,8 @@ type Open struct {
 	broker           int32
 	lastSequence     int32
 	coordinatorEpoch int32
+	// sharesEpoch is set unless each transaction of the producer is known to have its own epoch.
+	sharesEpoch bool
 	// forgottenEpoch is set if the coordinator has lost the producer's epoch, and will hand it out again.
 	forgottenEpoch bool
 	// needsNextEpoch is set if the marker must use the next producer epoch. Otherwise, a producer that is given the lost
@@ -207,7 +209,7 @@ func (s Search) isTruncated(id kafka.PartitionID) bool {
 
 // classify compares an open transaction with its coordinator's records, and fills in its outcome and whether it hangs.
 func (s Search) classify(ctx context.Context, h *history, o *Open) error {
-	o.TransactionalID = h.id
+	o.TransactionalID, o.sharesEpoch = h.id, !h.hasOwnEpochs()
 	markerFollows := h.active != nil && h.active.partitions[o.PartitionID]
 	if markerFollows && h.markerEpoch < int(o.ProducerEpoch) {
 		o.Stuck = h.id

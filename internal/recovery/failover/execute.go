@@ -334,7 +334,7 @@ func (e *executor) startCoordinators(
 			err = e.Store.SaveHold(ctx)
 		}
 		if err == nil {
-			p, err = txn.Fence(ctx, e.Client, e.Snapshot, p, recovery.MarkerTimeout)
+			p, err = txn.Fence(ctx, e.Client, e.Snapshot, p, txn.MarkerTimeout)
 		}
 		return err
 	})

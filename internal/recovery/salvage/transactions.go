@@ -7,7 +7,6 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/txn"
-	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/export"
 )
 
@@ -48,7 +47,7 @@ func (s *salvageRun) repairTransactions(ctx context.Context, exports *exportResu
 	if err != nil {
 		return err
 	}
-	producers, err := txn.Fence(ctx, s.Client, s.Snapshot, txn.Producers{Pending: found.Pending}, recovery.MarkerTimeout)
+	producers, err := txn.Fence(ctx, s.Client, s.Snapshot, txn.Producers{Pending: found.Pending}, txn.MarkerTimeout)
 	if err != nil {
 		return err
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 
 	"github.com/spf13/pflag"
@@ -14,7 +13,6 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/textutil"
 )
 
 // Connection holds the flags that select a cluster.
@@ -124,19 +122,6 @@ func (c *Connection) Flags() advice.Connection {
 		CommandConfig: c.Settings.CommandConfig,
 		Context:       c.Settings.Context,
 	}
-}
-
-// KafkaFlags returns the connection flags for one of Kafka's own scripts, which cannot use a context.
-func (c *Connection) KafkaFlags() string {
-	s, err := contexts.Resolve(c.Settings)
-	if err != nil { // the command has connected, so its flags are all that is known
-		s = c.Settings
-	}
-	flags := "--bootstrap-server " + textutil.ShellQuote(strings.Join(s.Bootstrap, ","))
-	if s.CommandConfig != "" {
-		flags += " --command-config " + textutil.ShellQuote(s.CommandConfig)
-	}
-	return flags
 }
 
 // Quote formats a suggested command with the connection flags, in quotes, for use within a sentence.

@@ -24,15 +24,22 @@ func NewElection(f *pflag.FlagSet, c *cmdutil.Changer) *Election {
 	own := pflag.NewFlagSet("", pflag.ContinueOnError)
 	e.addRecoveryFlags(own)
 	addRevertFlag(own, &e.revert)
-	own.VisitAll(func(flag *pflag.Flag) { flag.Usage = "full profile: " + flag.Usage })
+	own.VisitAll(func(flag *pflag.Flag) {
+		if flag.Name != "skip-group" {
+			flag.Usage = "full profile: " + flag.Usage
+		}
+	})
 	f.AddFlagSet(own)
 	return e
 }
 
 // HasFlags reports whether the user has set any of those flags.
 func (e *Election) HasFlags() bool {
-	return e.revert || e.request.SkipExport || e.request.ExportDir != "" || len(e.request.SkipGroups) > 0
+	return e.revert || e.request.SkipExport || e.request.ExportDir != ""
 }
+
+// SkipGroups returns the values of --skip-group, which both profiles have.
+func (e *Election) SkipGroups() []string { return e.request.SkipGroups }
 
 // Run calls [failover.Elect]. It must be called within [cmdutil.Changer.Perform].
 func (e *Election) Run(

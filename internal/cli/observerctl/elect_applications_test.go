@@ -1,0 +1,258 @@
+package observerctl_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/test/fakekafka"
+	"observer-patch/test/framework/ctltest"
+	"observer-patch/test/framework/segment"
+)
+
+// These tests cover what elect does to groups and transactions on the minimal profile.
+
+func values(records []fakekafka.Consumed) []string {
+	return lo.Map(records, func(r fakekafka.Consumed, _ int) string { return r.Value })
+}
+
+// visible returns what a read_committed consumer gets from a partition, and requires that it is not blocked.
+func visible(c *ctltest.Incident, topic string, partition int32) []string {
+	c.T.Helper()
+	records, blocked, err := c.ReadCommitted(topic, partition)
+	require.NoError(c.T, err)
+	require.False(c.T, blocked)
+	return values(records)
+}
+
+// loseAnAbortMarker leaves "aborted" open in the observer's orders-0. The same producer's next transaction is committing
+// when the full replicas fail. Its record "committed" is in payments.
+func loseAnAbortMarker(c *ctltest.Incident, coordinators []int32) {
+	c.CreateTopic(fakekafka.TransactionsTopic, 1, coordinators)
+	c.CreateTopic("payments", 1, ctltest.OneObserver)
+	producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "transfers"})
+	require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "aborted"}))
+	c.PauseTopics(4, "orders")
+	require.NoError(c.T, producer.Abort())
+	require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "lost"}))
+	require.NoError(c.T, producer.Send("payments", 0, segment.Record{Value: "committed"}))
+	c.SetTopicConfig("orders", kafka.MinISRKey, "3")
+	c.Stop(3) // the marker now waits for a third replica
+	require.NoError(c.T, producer.Commit())
+	c.Kill(1, 2)
+	c.Resume(4)
+}
+
+// readLostRecords returns a consumer that has committed three records of orders-0 which the observer lacks.
+func readLostRecords(c *ctltest.Incident) *fakekafka.Consumer {
+	c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+	c.PauseTopics(4, "orders")
+	c.Write("orders", 3)
+	spec := fakekafka.ConsumerSpec{Group: "billing", Topics: []string{"orders"}, Earliest: true, NoEpochs: true}
+	consumer := c.NewConsumer(spec)
+	consumer.Poll()
+	require.NoError(c.T, consumer.Commit())
+	return consumer
+}
+
+func TestElectPublishesNoAbortedRecord(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		loseAnAbortMarker(c, ctltest.OneObserver)
+
+		runElect(c, exit.Done, "--fenced")
+
+		require.NotContains(c.T, visible(c, "orders", 0), "aborted")
+		require.Contains(c.T, visible(c, "payments", 0), "committed")
+	})
+}
+
+func TestANewCoordinatorCompletesItsTransactionsBeforeItsISRGrows(t *testing.T) {
+	onMinimalClusters(t, ctltest.TwoObservers, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.TwoObservers)
+		c.Kill(1, 2, 3)
+		c.AfterChange(func() {
+			if c.Partition(fakekafka.TransactionsTopic, 0).Leader != kafka.None {
+				require.Equal(c.T, "1", c.TopicConfigs(fakekafka.TransactionsTopic)[kafka.MinISRKey])
+			}
+		})
+
+		runElect(c, exit.Done, "--fenced")
+	})
+}
+
+func TestElectCompletesACommitWhoseMarkerIsLost(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		leaveHangingTransaction(c)
+
+		runElect(c, exit.Done, "--fenced")
+
+		require.Contains(c.T, visible(c, "orders", 0), "its marker is lost")
+	})
+}
+
+func TestElectFencesAProducerWhoseOutcomeIsInDoubt(t *testing.T) {
+	for name, coordinators := range map[string][]int32{"lost": ctltest.OneObserver, "surviving": {4, 5}} {
+		t.Run(name, func(t *testing.T) {
+			onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+				c.CreateTopic(fakekafka.TransactionsTopic, 1, coordinators)
+				producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "transfers"})
+				require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "debit"}))
+				c.PauseTopics(4, "orders")
+				require.NoError(c.T, producer.Send("orders", 1, segment.Record{Value: "credit"}))
+				c.Kill(1, 2, 3)
+				c.Resume(4)
+
+				runElect(c, exit.Done, "--fenced")
+
+				require.Error(c.T, producer.Commit())
+				require.NotContains(c.T, visible(c, "orders", 0), "debit")
+			})
+		})
+	}
+}
+
+func TestElectReportsWhatARunningCoordinatorHasPublished(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		loseAnAbortMarker(c, []int32{4, 5})
+
+		c.RunReadOnly(exit.Done, "elect --fenced --dry-run", fakekafka.TransactionsTopic+"-0", "orders-0")
+		c.Run(exit.Failed, "elect --fenced", "orders-0 (producer")
+	})
+}
+
+func TestElectWithholdsTheTopicsOfARunningGroup(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic("payments", 1, ctltest.OneObserver)
+		consumer := readLostRecords(c)
+		c.Kill(1, 2, 3)
+		c.Resume(4)
+
+		c.RunReadOnly(exit.Done, "elect --fenced --dry-run", "billing")
+		runElect(c, exit.Failed, "--fenced")
+
+		require.Equal(c.T, kafka.None, c.Partition("orders", 0).Leader)
+		require.Empty(c.T, c.TopicConfigs("orders")[kafka.MinISRKey], "lowering it would clear the ELR")
+		require.Len(c.T, c.Write("payments", 1), 1)
+
+		consumer.Close()
+		runElect(c, exit.Done, "--fenced")
+		require.EqualValues(c.T, 5, c.CommittedOffset("billing", "orders", 0))
+	})
+}
+
+func TestWithheldTopicsLoseNothingIfTheirBrokersReturn(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		readLostRecords(c)
+		c.Stop(1, 2, 3)
+		c.Resume(4)
+		runElect(c, exit.Failed, "--fenced")
+
+		c.Start(1, 2, 3)
+		obeyStatus(c, func() {})
+
+		require.Len(c.T, c.Records("orders", 0, 4), 8)
+		require.EqualValues(c.T, 8, c.CommittedOffset("billing", "orders", 0))
+	})
+}
+
+func TestElectWaitsForTheMembersOfAStoppedApplication(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		consumer := readLostRecords(c)
+		c.Kill(1, 2, 3)
+		c.Resume(4)
+		time.AfterFunc(45*time.Second, consumer.Close)
+
+		runElect(c, exit.Done, "--fenced")
+
+		require.EqualValues(c.T, 5, c.CommittedOffset("billing", "orders", 0))
+		require.Len(c.T, c.Write("orders", 1), 2)
+	})
+}
+
+func TestSkipGroupAcceptsTheRiskForOneGroup(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		readLostRecords(c)
+		c.Kill(1, 2, 3)
+		c.Resume(4)
+
+		runElect(c, exit.Failed, "--fenced --skip-group other")
+		runElect(c, exit.Done, "--fenced --skip-group billing")
+
+		require.Len(c.T, c.Write("orders", 1), 2)
+	})
+}
+
+func TestACoordinatorWaitsForAWithheldPartitionThatLacksAnAbortMarker(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+		consumer := c.NewConsumer(fakekafka.ConsumerSpec{Group: "billing", Topics: []string{"orders"}})
+		consumer.Poll()
+		loseAnAbortMarker(c, ctltest.OneObserver)
+
+		runElect(c, exit.Failed, "--fenced")
+		consumer.Close()
+		runElect(c, exit.Done, "--fenced")
+
+		require.NotContains(c.T, visible(c, "orders", 0), "aborted")
+		require.Contains(c.T, visible(c, "payments", 0), "committed")
+	})
+}
+
+func TestElectNeedsToFenceOnlyIfATransactionIsOpen(t *testing.T) {
+	for isOpen, code := range map[bool]int{true: exit.Refused, false: exit.Done} {
+		t.Run(fmt.Sprint(isOpen), func(t *testing.T) {
+			onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+				c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+				producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "transfers"})
+				require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "debit"}))
+				if !isOpen {
+					require.NoError(c.T, producer.Commit())
+				}
+				c.Kill(1, 2, 3)
+				c.Deny(fakekafka.Denial{Resource: kmsg.ACLResourceTypeTransactionalId, Name: "*", Operation: kafka.OpWrite})
+
+				require.Equal(c.T, isOpen, len(runElect(c, code, "--fenced").MissingPermissions) == 1)
+			})
+		})
+	}
+}
+
+func TestElectProtectsApplicationsIfItIsKilledAtAnyRequest(t *testing.T) {
+	for requests, wasKilled := 0, true; wasKilled && !t.Failed(); requests++ {
+		ctltest.WithIncident(t, minimalSpecs[1], 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+			c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+			require.NoError(t, c.CommitOffset("billing", "orders", 0, 8, -1))
+			loseAnAbortMarker(c, ctltest.OneObserver)
+
+			ctx, kill := context.WithCancel(c.T.Context())
+			defer kill()
+			left := make(chan struct{}, requests)
+			c.Intercept(func(int, int32, kmsg.Request) error {
+				select {
+				case left <- struct{}{}:
+				default:
+					kill()
+				}
+				return ctx.Err()
+			})
+			c.Try(ctx, "elect", "--fenced")
+			wasKilled = ctx.Err() != nil
+			c.Intercept(nil)
+
+			if c.Partition("orders", 0).Leader != kafka.None {
+				require.EqualValues(t, 6, c.CommittedOffset("billing", "orders", 0), "after %d requests", requests)
+			}
+			runElect(c, exit.Done, "--fenced")
+			require.EqualValues(t, 6, c.CommittedOffset("billing", "orders", 0), "after %d requests", requests)
+			require.NotContains(t, visible(c, "orders", 0), "aborted", "after %d requests", requests)
+			require.Contains(t, visible(c, "payments", 0), "committed", "after %d requests", requests)
+		})
+	}
+}

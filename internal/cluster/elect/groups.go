@@ -1,0 +1,168 @@
+package elect
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/group"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/cluster/triage"
+)
+
+// sessionWait is how long a run waits for the members of a group to leave. Those of a stopped application expire after
+// session.timeout.ms, which is 45 s by default, and counts from the election of their coordinator.
+const sessionWait = 55 * time.Second
+
+// GroupResult describes the consumer groups after a run.
+type GroupResult struct {
+	// Rewinds lists the commits that were beyond the end of a new leader's log.
+	Rewinds []group.Rewind `json:"rewinds,omitempty"`
+	// Running lists the groups whose members have kept their topics from being elected.
+	Running []string `json:"runningGroups,omitempty"`
+	// Failed lists the other groups that could not be examined or rewound.
+	Failed []string `json:"failedGroups,omitempty"`
+	// Unverified lists the groups that may skip restored records; see [operate.LogEnd.Contradicts].
+	Unverified []string `json:"unverifiedGroups,omitempty"`
+}
+
+type groupState struct {
+	// latest has the last examination of each group. rewinds has the last attempt for each commit.
+	latest  map[string]group.Group
+	rewinds map[group.Key]group.Rewind
+	// deadline ends the wait for members.
+	deadline time.Time
+}
+
+// repair compares the groups with the given ends. It reports the groups that [operate.LogEnd.Contradicts] them.
+func (plan *Plan) repair(
+	client *kafka.Client, s *kafka.Snapshot, all []operate.LogEnd, onContradiction func(group string),
+) group.Repair {
+	ends := lo.KeyBy(all, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
+	return group.Repair{
+		Coordinators: group.NewCoordinators(client, s),
+		To: func(id kafka.PartitionID) (int64, bool) {
+			end, found := ends[id]
+			return end.Limit(-1), found
+		},
+		Limit: func(key group.Key, commit group.Commit) int64 {
+			if plan.note.Checked && !slices.Contains(plan.note.Groups, key.Group) {
+				return math.MaxInt64
+			}
+			if ends[key.PartitionID].Contradicts(commit.Offset, commit.LeaderEpoch) {
+				onContradiction(key.Group)
+			}
+			return ends[key.PartitionID].Limit(commit.LeaderEpoch)
+		},
+	}
+}
+
+// rewindGroups rewinds the groups that have no members, and withholds the topics in which the others could skip records.
+func (r *run) rewindGroups(ctx context.Context) error {
+	if err := r.rewind(ctx); err != nil {
+		return err
+	}
+	if r.groups.deadline.IsZero() {
+		r.groups.deadline = time.Now().Add(sessionWait)
+	}
+
+	waiting := lo.KeyBy(r.waiting, func(e triage.Election) string { return e.Topic })
+	r.withheld, r.result.Running = map[string]bool{}, nil
+	for _, name := range slices.Sorted(maps.Keys(r.groups.latest)) {
+		g := r.groups.latest[name]
+		topics := g.Reads
+		if g.Err != nil && !errors.Is(g.Err, group.ErrHasMembers) {
+			topics = lo.Union(topics, lo.Map(g.Changes, func(c group.Change, _ int) string { return c.Topic }))
+		}
+		topics = lo.Filter(topics, func(topic string, _ int) bool { return lo.HasKey(waiting, topic) })
+		for _, topic := range topics {
+			r.withheld[topic] = true
+		}
+		if len(topics) > 0 && g.HasMembers {
+			r.result.Running = append(r.result.Running, name)
+		}
+	}
+	return nil
+}
+
+// rewind examines all groups, and updates the result.
+func (r *run) rewind(ctx context.Context) error {
+	if len(r.note.Ends) == 0 {
+		return nil
+	}
+	var mu sync.Mutex
+	repair := r.repair(r.client, r.now, r.note.Ends, func(name string) {
+		mu.Lock()
+		defer mu.Unlock()
+		r.result.Unverified = slices.Sorted(slices.Values(lo.Union(r.result.Unverified, []string{name})))
+	})
+	groups, err := repair.RewindIdle(ctx, r.SkipGroups)
+	if isRepeated := r.groups.latest != nil; isRepeated {
+		r.excuseNewCommits(groups)
+	}
+	r.groups.latest = lo.KeyBy(groups, func(g group.Group) string { return g.Name })
+	succeeded := lo.OmitBy(r.groups.rewinds, func(_ group.Key, rewind group.Rewind) bool { return rewind.Problem != "" })
+	r.groups.rewinds = lo.Assign(succeeded, lo.KeyBy(group.Rewinds(groups), func(r group.Rewind) group.Key { return r.Key }))
+	r.result.Rewinds = slices.SortedFunc(maps.Values(r.groups.rewinds), func(a, b group.Rewind) int {
+		return a.Compare(b.Key)
+	})
+	return err
+}
+
+// excuseNewCommits drops the changes of the groups that have started since their partitions were elected. Their commits
+// of new records look like those of lost ones if the client sends no leader epochs.
+func (r *run) excuseNewCommits(groups []group.Group) {
+	waiting := lo.KeyBy(r.waiting, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
+	for i, g := range groups {
+		if !errors.Is(g.Err, group.ErrHasMembers) {
+			continue
+		}
+		groups[i].Changes = lo.Reject(g.Changes, func(c group.Change, _ int) bool {
+			wasSafe := r.groups.rewinds[c.Key].Problem == ""
+			return wasSafe && g.Affected[c.Key].LeaderEpoch < 0 && !lo.HasKey(waiting, c.PartitionID)
+		})
+		if len(groups[i].Changes) == 0 {
+			groups[i].Err = nil
+		}
+	}
+}
+
+// awaitGroups waits until the running groups have no members, but not beyond the deadline.
+func (r *run) awaitGroups(ctx context.Context) error {
+	coordinators := group.NewCoordinators(r.client, r.now)
+	return safety.Await(ctx, func() (string, error) {
+		for _, name := range r.result.Running {
+			if time.Now().Before(r.groups.deadline) && !coordinators.IsEmpty(ctx, r.groups.latest[name]) {
+				return "the members of group " + name + " to leave", safety.ErrInProgress
+			}
+		}
+		return "", nil
+	})
+}
+
+// checkGroupsAgain finds the commits that have arrived since the elections: those of transactions, and of consumers that
+// are no members.
+func (r *run) checkGroupsAgain(ctx context.Context) (err error) {
+	if len(r.waiting) < len(r.Elections) {
+		err = r.rewind(ctx)
+	}
+	r.result.Failed = lo.Without(slices.Sorted(slices.Values(group.Failed(lo.Values(r.groups.latest)))), r.result.Running...)
+	return err
+}
+
+// groupsLeft returns the groups that could still skip records in a partition that has been elected.
+func (r *run) groupsLeft() []string {
+	withheld := lo.Keyify(r.result.Withheld)
+	groups := lo.Reject(lo.Values(r.groups.latest), func(g group.Group, _ int) bool {
+		return len(g.Changes) > 0 && lo.EveryBy(g.Changes, func(c group.Change) bool { return lo.HasKey(withheld, c.PartitionID) })
+	})
+	return slices.Sorted(slices.Values(group.Failed(groups)))
+}

@@ -1,0 +1,128 @@
+package elect
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/group"
+	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/txn"
+	"observer-patch/internal/textutil"
+)
+
+// previewTimeout limits the reading of the group coordinators' logs for a plan, because writes are failing meanwhile.
+const previewTimeout = 5 * time.Second
+
+// preview is what a plan knows about the applications.
+type preview struct {
+	groups []group.Group
+	// groupsErr is why the groups are unknown.
+	groupsErr error
+
+	// open lists the open transactions that the elections may affect. openAtInterruption lists those that were open when
+	// an unfinished run elected their partitions.
+	open               []txn.Open
+	openAtInterruption []txn.Transaction
+	// mayEndTransactions is set if there are transactional producers to examine. Without an open transaction, that is
+	// optional, and depends on the permissions.
+	mayEndTransactions bool
+}
+
+// Examine reads the groups and the open transactions. It changes nothing.
+func (plan *Plan) Examine(ctx context.Context, client *kafka.Client) error {
+	if missing, err := client.MissingPermissions(ctx, plan.needs()); err != nil || len(missing) > 0 {
+		return err // the runner reports them
+	}
+	search := plan.search(client, plan.s)
+	if len(plan.Elections) > 0 {
+		briefly, cancel := context.WithTimeout(ctx, previewTimeout)
+		defer cancel()
+		repair := plan.repair(client, plan.s, plan.note.Ends, func(string) {})
+		plan.preview.groups, plan.preview.groupsErr = repair.Preview(briefly, search, plan.SkipGroups)
+	}
+	if plan.note.Checked && len(plan.note.Hanging)+len(plan.note.Unfenced) == 0 {
+		return nil
+	}
+	return plan.examineTransactions(ctx, search)
+}
+
+func (plan *Plan) examineTransactions(ctx context.Context, search txn.Search) error {
+	producers, err := search.List(ctx, search.MayHang())
+	if err != nil || len(producers) == 0 {
+		return err
+	}
+	for _, end := range plan.note.Ends {
+		hasProducers := func(o txn.Open) bool { return o.PartitionID == end.PartitionID }
+		if !plan.wasChecked && plan.s.LeaderOf(end.PartitionID) != kafka.None && slices.ContainsFunc(producers, hasProducers) {
+			open, err := search.OpenAtEndOf(ctx, end.PartitionID, end.Epoch)
+			if err != nil {
+				return err
+			}
+			plan.preview.openAtInterruption = append(plan.preview.openAtInterruption, open...)
+		}
+	}
+
+	plan.preview.open = slices.DeleteFunc(producers, txn.Open.IsEmpty)
+	missing, err := search.Client.MissingPermissions(ctx, kafka.ToEndTransactions(plan.s))
+	plan.preview.mayEndTransactions = len(missing) == 0
+	return err
+}
+
+// applicationRisks returns what the order of the elections cannot prevent.
+func (plan *Plan) applicationRisks() (risks []string) {
+	if len(plan.Elections) == 0 {
+		return nil
+	}
+	add := func(format string, names []string) {
+		if len(names) > 0 {
+			risks = append(risks, fmt.Sprintf(format, textutil.Sanitize(textutil.JoinFirst(lo.Uniq(names)))))
+		}
+	}
+	groupsWhere := func(match func(g group.Group) bool) []string {
+		return group.Names(lo.Filter(plan.preview.groups, func(g group.Group, _ int) bool { return match(g) }))
+	}
+	search := plan.search(nil, plan.s)
+	partitionsWhere := func(match func(p health.Partition) bool) (names []string) {
+		for p := range health.Partitions(plan.s) {
+			if match(p) {
+				names = append(names, p.Name())
+			}
+		}
+		return names
+	}
+
+	add("The topics that these groups read are elected only once their members have left, which takes 45 s after they "+
+		"were killed: %s.", groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 }))
+	add("These groups have no members, because their consumers call assign(). Stop those first, or they can skip new "+
+		"records: %s.", groupsWhere(func(g group.Group) bool { return !g.Subscribed && len(g.Affected) > 0 }))
+	add("These groups are neither awaited nor rewound, and can skip new records: %s.", plan.SkipGroups)
+	if plan.preview.groupsErr != nil {
+		risks = append(risks, fmt.Sprintf("The groups could not be listed in advance: %s. Stop the consumers that call "+
+			"assign(), or they can skip new records.", kafka.Reason(plan.preview.groupsErr, "READ on "+group.OffsetsTopic)))
+	}
+	add("The groups and transactions of %s cannot be checked, because those partitions stay without a leader. Such "+
+		"groups can skip records, and aborted records can become visible.", partitionsWhere(func(p health.Partition) bool {
+		return isCoordinators(p.Topic.Name) && search.Source(p.PartitionID()) == kafka.None
+	}))
+	add("Kafka may elect %s before the groups and transactions are repaired, because it allows unclean elections there.",
+		partitionsWhere(func(p health.Partition) bool {
+			return p.Topic.UncleanElection && !p.HasLeader() && search.Source(p.PartitionID()) != kafka.None
+		}))
+
+	open := lo.Map(plan.preview.open, func(o txn.Open, _ int) string { return o.String() })
+	add("Transactions are open in %s. Each is ended as its coordinator has decided, and aborted if that is unknown. One "+
+		"that was committed stays incomplete if the elected logs lack a part of it. Stop their producers first, or one may "+
+		"commit before it is fenced.", open)
+	if len(open) > 0 {
+		add("The coordinators of %s are running, so they can commit before that. Aborted records then become visible if "+
+			"their marker is lost.", partitionsWhere(func(p health.Partition) bool {
+			return p.Topic.Name == txn.StateTopic && p.HasLeader()
+		}))
+	}
+	return risks
+}

@@ -1,0 +1,203 @@
+package elect
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/cluster/txn"
+)
+
+// TransactionResult describes the transactions after a run.
+type TransactionResult struct {
+	// Ended lists the transactions whose markers the run has written.
+	Ended []txn.Open `json:"endedTransactions,omitempty"`
+	// Hanging lists the open transactions that no coordinator will end, and that the run could not end either.
+	Hanging []txn.Transaction `json:"hangingTransactions,omitempty"`
+	// Fenced and Unfenced list the transactional IDs whose last outcome is in doubt.
+	Fenced   []string `json:"fencedProducers,omitempty"`
+	Unfenced []string `json:"unfencedProducers,omitempty"`
+	// Published lists the transactions that were not committed, but that a later commit has made visible.
+	Published []txn.Published `json:"publishedTransactions,omitempty"`
+	// Mistaken lists those that a running producer has committed before it was fenced; see [txn.Open.MayBeMistaken].
+	Mistaken []txn.Published `json:"doubtfulTransactions,omitempty"`
+}
+
+type transactionState struct {
+	producers txn.Producers
+	// examined has the open transactions of all rounds.
+	examined []txn.Open
+}
+
+// search reads each partition from its leader, or else from its planned one.
+func (plan *Plan) search(client *kafka.Client, s *kafka.Snapshot) txn.Search {
+	winners := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
+	ends := lo.KeyBy(plan.note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
+	return txn.Search{
+		Client:   client,
+		Snapshot: s,
+		Source: func(id kafka.PartitionID) int32 {
+			if e, isPlanned := winners[id]; isPlanned && s.LeaderOf(id) == kafka.None {
+				return e.Leader
+			}
+			return s.LeaderOf(id)
+		},
+		TruncationOffset: func(id kafka.PartitionID) (int64, bool) {
+			end, found := ends[id]
+			return end.Limit(-1), found
+		},
+	}
+}
+
+// fenceSurvivors fences the producers that have a running coordinator, and a transaction in a partition that is about
+// to be elected. They could otherwise commit before the transactions are ended.
+func (r *run) fenceSurvivors(ctx context.Context, isDue func(topic string) bool) error {
+	due := lo.Filter(r.waiting, func(e triage.Election, _ int) bool { return isDue(e.Topic) })
+	if len(due) == 0 || !r.preview.mayEndTransactions {
+		return nil
+	}
+	byID := lo.KeyBy(due, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
+	search := txn.Search{Client: r.client, Snapshot: r.now, Source: r.now.LeaderOf}
+	search.TruncationOffset = func(id kafka.PartitionID) (int64, bool) { return 0, lo.HasKey(byID, id) }
+	open := lo.Filter(r.preview.open, func(o txn.Open, _ int) bool { return lo.HasKey(byID, o.PartitionID) })
+
+	// Their abort markers cannot be written before the election, so do not wait for them.
+	return r.fence(ctx, txn.Producers{Pending: search.AskSurvivors(ctx, open).Affected}, 0)
+}
+
+func (r *run) fence(ctx context.Context, found txn.Producers, patience time.Duration) (err error) {
+	all := &r.transactions.producers
+	*all, err = txn.Fence(ctx, r.client, r.now, all.With(found), patience)
+	r.result.Fenced, r.result.Unfenced = txn.IDs(all.Fenced), txn.IDs(slices.Concat(all.Pending, all.Denied))
+	return err
+}
+
+// repairTransactions ends the hanging transactions as their coordinators had decided, and then elects those.
+func (r *run) repairTransactions(ctx context.Context) error {
+	search := r.search(r.client, r.now)
+	open, found, err := r.examine(ctx, search)
+	if err != nil {
+		return err
+	}
+	left, err := r.endHanging(ctx, search, open)
+	if err != nil {
+		return err
+	}
+
+	// A producer's next commit would publish the aborted records of a withheld partition, so its coordinator waits too.
+	mustWait := map[kafka.PartitionID]bool{}
+	for _, o := range left {
+		if o.MustAbort() && o.TransactionalID != "" && r.withheld[o.Topic] {
+			mustWait[r.now.Topic(txn.StateTopic).PartitionFor(o.TransactionalID)] = true
+		}
+	}
+	urgent := lo.Filter(found.Pending, func(p txn.Producer, _ int) bool {
+		mayCommit := func(o txn.Open) bool { return o.ProducerID == p.ProducerID && o.MayBeMistaken() && !o.Hanging }
+		return !mustWait[p.PartitionID] && slices.ContainsFunc(open, mayCommit)
+	})
+	if err := r.electTransactionCoordinators(ctx, search, mustWait, urgent); err != nil {
+		return err
+	}
+
+	patience := txn.MarkerTimeout
+	if len(r.waiting) > 0 {
+		patience = 0
+	}
+	return r.fence(ctx, found, patience)
+}
+
+// examine returns the open transactions, and the producers whose next commit could be wrong.
+func (r *run) examine(ctx context.Context, search txn.Search) (open []txn.Open, found txn.Producers, err error) {
+	if !r.preview.mayEndTransactions {
+		return nil, found, nil
+	}
+	if open, err = search.Find(ctx, search.MayHang()); len(open) == 0 || err != nil {
+		return nil, found, err
+	}
+	r.transactions.examined = append(r.transactions.examined, open...)
+	found, err = search.FindProducers(ctx, open, nil)
+	return open, txn.Producers{Pending: found.Pending}, err
+}
+
+// endHanging returns the hanging transactions that it could not end.
+func (r *run) endHanging(ctx context.Context, search txn.Search, open []txn.Open) ([]txn.Open, error) {
+	ended, err := txn.End(ctx, r.client, r.now, open)
+	r.result.Ended = append(r.result.Ended, slices.DeleteFunc(ended.Transactions, txn.Open.IsEmpty)...)
+	r.result.Hanging = nil
+	if err != nil || ended.Left == 0 {
+		return nil, err
+	}
+
+	hanging := lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging && !o.IsEmpty() })
+	stillOpen, err := search.List(ctx, txn.PartitionsOf(hanging))
+	left := lo.Filter(hanging, func(o txn.Open, _ int) bool {
+		return slices.ContainsFunc(stillOpen, func(now txn.Open) bool { return now.Is(o.Transaction) })
+	})
+	for _, o := range left {
+		if !r.withheld[o.Topic] {
+			r.result.Hanging = append(r.result.Hanging, o.Transaction)
+		}
+	}
+	return left, err
+}
+
+// electTransactionCoordinators fences the urgent producers as early as it can. It gets a head start by lowering
+// min.insync.replicas only once the coordinators have loaded. That needs an urgent producer on each of their brokers,
+// whose abort marker makes the broker retry the completions that it could not record.
+func (r *run) electTransactionCoordinators(
+	ctx context.Context, search txn.Search, mustWait map[kafka.PartitionID]bool, urgent []txn.Producer,
+) error {
+	isDue := func(topic string) bool { return topic == txn.StateTopic }
+	brokers := lo.Map(urgent, func(p txn.Producer, _ int) int32 { return search.Source(p.PartitionID) })
+	lacksUrgent := func(e triage.Election) bool { return isDue(e.Topic) && !slices.Contains(brokers, e.Leader) }
+	if slices.ContainsFunc(r.waiting, lacksUrgent) {
+		if err := r.lower(ctx, isDue); err != nil {
+			return err
+		}
+	}
+
+	awaitLoaded, stop := search.Preempt(ctx, urgent)
+	defer stop()
+	if err := r.elect(ctx, func(id kafka.PartitionID) bool { return isDue(id.Topic) && !mustWait[id] }); err != nil {
+		return err
+	}
+	awaitLoaded()
+	if err := r.lower(ctx, isDue); err != nil {
+		return err
+	}
+	return r.awaitWrites(ctx, isDue)
+}
+
+// findPublished checks whether a commit has been faster than the run.
+func (r *run) findPublished(ctx context.Context) (err error) {
+	search := r.search(r.client, r.now)
+	if !r.preview.mayEndTransactions || !search.IsComplete() {
+		return nil
+	}
+	if r.result.Mistaken, err = search.FindMistaken(ctx, r.transactions.examined); err != nil {
+		return err
+	}
+
+	// A transaction that has vanished since the plan was ended by a running coordinator.
+	watched := r.preview.openAtInterruption
+	for _, o := range r.preview.open {
+		i := slices.IndexFunc(r.transactions.examined, func(other txn.Open) bool { return other.Is(o.Transaction) })
+		truncatedAt, truncated := search.TruncationOffset(o.PartitionID)
+		isWatched := slices.ContainsFunc(watched, o.Is)
+		hasVanished := i < 0 && truncated && o.FirstOffset < truncatedAt
+		if !isWatched && (hasVanished || i >= 0 && r.transactions.examined[i].MustAbort()) {
+			watched = append(watched, o.Transaction)
+		}
+	}
+	published, _, err := search.FindPublished(ctx, watched)
+	r.result.Published = published
+	r.result.Mistaken = slices.DeleteFunc(r.result.Mistaken, func(m txn.Published) bool {
+		return slices.ContainsFunc(published, func(p txn.Published) bool { return p.Is(m.Transaction) })
+	})
+	return err
+}

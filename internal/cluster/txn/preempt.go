@@ -1,0 +1,86 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// This file fences producers on brokers that cannot hold them. Before transaction version 2, a producer that is still
+// running can publish aborted records:
+//
+//  1. It aborts a transaction. The observers get the records, but neither the decision nor the markers.
+//  2. It tries to commit its next transaction, which has the same epoch, and repeats that request during the outage.
+//  3. The new coordinator takes the first transaction for ongoing, and commits it.
+//
+// Aborting the records beforehand is no remedy. If nothing was lost, the producer's commit would succeed without them.
+
+const (
+	// preemptInterval is much shorter than the 100 ms after which clients repeat a request.
+	preemptInterval = 2 * time.Millisecond
+	// preemptPatience limits the wait for coordinators that are still loading their logs.
+	preemptPatience = 10 * time.Second
+)
+
+// MayBeMistaken reports whether the coordinator could commit the transaction in place of a later one.
+func (o Open) MayBeMistaken() bool { return o.Interrupted && o.Outcome != Committed && o.sharesEpoch }
+
+// Preempt tries to fence the producers as soon as their future coordinators accept requests. Start it before their
+// election, and call stop once they accept writes. awaitLoaded returns when each coordinator has answered. If it rejects
+// writes until then, Kafka before 4.0 has already fenced the producers in memory.
+func (s Search) Preempt(ctx context.Context, producers []Producer) (awaitLoaded, stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	loaded := make(chan struct{}, len(producers))
+	for _, p := range producers {
+		running.Go(func() {
+			isLoaded := sync.OnceFunc(func() { loaded <- struct{}{} })
+			defer isLoaded()
+			for pause := time.Tick(preemptInterval); ctx.Err() == nil; <-pause {
+				switch err := p.fence(ctx, s.Client, s.Source(p.PartitionID)); {
+				case errors.Is(err, kerr.CoordinatorNotAvailable):
+					isLoaded()
+				case !errors.Is(err, kerr.NotCoordinator) && !errors.Is(err, kerr.CoordinatorLoadInProgress):
+					return // [Fence] finishes the work, and reports errors
+				}
+			}
+		})
+	}
+
+	awaitLoaded = func() {
+		timeout := time.After(preemptPatience)
+		for range producers {
+			select {
+			case <-loaded:
+			case <-timeout:
+				return
+			}
+		}
+	}
+	return awaitLoaded, func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// FindMistaken returns the transactions for which [Open.MayBeMistaken] is true, and that their producers have committed
+// before they were fenced.
+func (s Search) FindMistaken(ctx context.Context, open []Open) (committed []Published, err error) {
+	for _, o := range open {
+		if !o.MayBeMistaken() {
+			continue
+		}
+		marker, commits, err := s.findMarker(ctx, o.Transaction)
+		if err != nil {
+			return nil, fmt.Errorf("read the transaction at offset %d of %s: %w", o.FirstOffset, o.PartitionID, err)
+		}
+		if commits {
+			committed = append(committed, Published{Transaction: o.Transaction, MarkerOffset: marker.Value})
+		}
+	}
+	return committed, nil
+}
