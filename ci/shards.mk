@@ -35,11 +35,13 @@
 ## test-failover: the loss of a site on real brokers, as applications see it
 ## test-failback: the printed commands lead from an incident back to the original cluster, on real brokers
 ## test-ledger: transactions and consumer groups of five client libraries that keep running through three kinds of failover
+## test-elections-kraft: elections on the minimal profile while Java and librdkafka applications keep running
+## test-elections-zk: the same with ZooKeeper
 ## test-drills: the drills on real brokers, including one with Kafka's default settings
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, with 5,000 inputs
-SHARDS = pipeline backports scala maven hosts sentinel deploy images smoke emulation patch mutants upstream broker guard operate minimal stock by-hand promotion elect refusal compaction stopped false-stops scenarios layout routine integrations failover failback ledger drills fencing exhaustive fuzz
+SHARDS = pipeline backports scala maven hosts sentinel deploy images smoke emulation patch mutants upstream broker guard operate minimal stock by-hand promotion elect refusal compaction stopped false-stops scenarios layout routine integrations failover failback ledger elections-kraft elections-zk drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
@@ -72,6 +74,7 @@ test-integrations: PREREQUISITES = kerberos promtool prometheus
 test-failover:     PREREQUISITES = tests
 test-failback:     PREREQUISITES = tests
 test-ledger:       PREREQUISITES = tests python
+test-elections-kraft test-elections-zk: PREREQUISITES = tests python
 test-drills:       PREREQUISITES = tests
 test-fencing:      PREREQUISITES = tests clients faketime
 test-exhaustive:   PREREQUISITES = gradle

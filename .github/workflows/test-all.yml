@@ -46,6 +46,8 @@ jobs:
           - test-failover
           - test-failback
           - test-ledger
+          - test-elections-kraft
+          - test-elections-zk
           - test-drills
           - test-fencing
           - test-exhaustive

@@ -3,6 +3,7 @@ package elect
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 
 	"github.com/samber/lo"
@@ -36,17 +37,27 @@ func (j *journal) checkUnchanged(now *kafka.Snapshot) error {
 
 // updates returns the updates that store the note and the ends, or delete them if they are nil.
 func (j *journal) updates(s *kafka.Snapshot, note *operate.Election, ends electedEnds) (kafka.ConfigUpdates, error) {
+	entries := ends.list()
+	updates, err := encode(s, note, entries)
+	if _, isTooLarge := errors.AsType[*kafka.CapacityError](err); isTooLarge && note != nil {
+		updates, err = encode(s, note.Pack(s, entries), entries)
+	}
+	if err != nil {
+		return nil, errkind.Refused.Errorf("cannot record the election: %w; elect only the most important topics, and "+
+			"the others after --restore", err)
+	}
+	return updates, nil
+}
+
+func encode(s *kafka.Snapshot, note *operate.Election, entries []kafka.ElectedEnd) (kafka.ConfigUpdates, error) {
 	var content any
 	if note != nil {
 		content = note
 	}
 	ofNote, err := s.Observers.NoteUpdates(operate.ElectionNote, content)
-	updates := s.Observers.ElectedUpdates(ends.list())
+	updates := s.Observers.ElectedUpdates(entries)
 	maps.Copy(updates, ofNote)
-	if err = cmp.Or(err, s.Observers.CheckCapacity(updates)); err != nil {
-		return nil, errkind.Refused.Errorf("cannot record the election: %w; select fewer topics", err)
-	}
-	return updates, nil
+	return updates, cmp.Or(err, s.Observers.CheckCapacity(updates))
 }
 
 // await waits until the brokers report the updates, which this run has just written.

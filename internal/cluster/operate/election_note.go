@@ -39,6 +39,9 @@ type Election struct {
 	Hanging []string `json:"hanging,omitempty"`
 	// Unfenced lists the transactional IDs that the last check could not fence.
 	Unfenced []string `json:"unfenced,omitempty"`
+
+	// Packed is set only in the stored form of a large note; see [Election.Pack].
+	Packed *PackedTopics `json:"packed,omitempty"`
 }
 
 // Order is the order of a partition's replicas.
@@ -90,6 +93,7 @@ func LoadElection(s *kafka.Snapshot) (*Election, error) {
 	e.Orders = slices.DeleteFunc(e.Orders, func(o Order) bool { return isNew(o.Topic) })
 	e.MinISR = slices.DeleteFunc(e.MinISR, func(m MinISR) bool { return isNew(m.Topic) })
 	e.Ends = slices.DeleteFunc(e.Ends, func(end LogEnd) bool { return isNew(end.Topic) })
+	e.unpack(s)
 	return e, nil
 }
 
@@ -114,6 +118,9 @@ func (e *Election) Validate() error {
 		if offset := end.Limit(-1); offset < 0 {
 			return fmt.Errorf("%d is not an offset", offset)
 		}
+	}
+	if e.Packed != nil {
+		return e.Packed.validate()
 	}
 	return nil
 }

@@ -139,6 +139,7 @@ var checks = [][]check{
 		{"min-isr-overridden", Degraded, checkMinISROverridden, noRestart},
 		{"min-isr-not-stored", Note, checkMinISRNotStored, noRestart},
 		{"max-lag-ineffective", Note, checkMaxLagIneffective, noRestart},
+		{"election-too-large", Risk, checkElectionTooLarge, noRestart},
 		{"rack-loss", Risk, checkRackLoss, noRestart},
 		{"quorum-placement", Risk, checkQuorumPlacement, noRestart},
 		{"promotion-ineffective", Risk, checkPromotionIneffective, noRestart},

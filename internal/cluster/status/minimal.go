@@ -47,6 +47,18 @@ func checkGuardMissing(f *facts) *Finding {
 		"lost. Install the current jars there, and check the observer.ids file if you use one.", textutil.Brokers(brokers))
 }
 
+// checkElectionTooLarge warns before a cluster outgrows the record of an election.
+func checkElectionTooLarge(f *facts) *Finding {
+	if !f.minimal || !f.snapshot.Observers.ZooKeeper {
+		return nil
+	}
+	if err := elect.CheckRoom(f.snapshot); err != nil {
+		return new(Finding).explain("The record of an election of all partitions may not fit into the cluster's metadata: "+
+			"%s. Delete topics, remove the observers of unimportant ones, or migrate to KRaft.", err)
+	}
+	return nil
+}
+
 // checkAcceptanceOpen reports the decisions that accept-loss has not removed yet.
 func checkAcceptanceOpen(f *facts) *Finding {
 	if !loss.IsUnfinished(f.snapshot) || f.hasDiverged() {

@@ -32,6 +32,9 @@ const (
 	processor = "processor"
 )
 
+// untunedLibrdkafka is a client that keeps even its timeout for connections.
+const untunedLibrdkafka = "librdkafka-untuned"
+
 // application is one client in one of the programs in testdata. Their arguments are the bootstrap servers, a directory,
 // and the client, role and name of each application.
 //

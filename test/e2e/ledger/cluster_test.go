@@ -120,6 +120,11 @@ func (l *ledger) writeTo(bootstrap int32, topics ...string) {
 	}
 }
 
+// existing omits broker 4 if the cluster has only one observer.
+func (l *ledger) existing(brokers ...int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(brokers), func(id int32) bool { return l.Cluster.Node(id) == nil })
+}
+
 func (l *ledger) usesZooKeeper() bool { return l.Cluster.Spec.Mode == versions.ZK }
 
 // observerList returns the setting that makes west's brokers observers.
@@ -146,9 +151,9 @@ func (l *ledger) stopReplication() {
 	l.ConfigureTopics(kafka.ThrottledReplicas, "0:3,0:4", laggingTopics...)
 	for _, topic := range laggingTopics {
 		if l.leader(l, topic, 0) == 1 {
-			l.MoveLeader(topic, 2, 1, 3, 4)
+			l.MoveLeader(topic, l.existing(2, 1, 3, 4)...)
 		} else {
-			l.MoveLeader(topic, 1, 2, 3, 4)
+			l.MoveLeader(topic, l.existing(1, 2, 3, 4)...)
 		}
 	}
 }

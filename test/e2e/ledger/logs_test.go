@@ -48,7 +48,9 @@ type logs struct {
 	decided map[string]time.Time
 }
 
-func (l *ledger) westLogs(t require.TestingT) logs { return l.logsOf(t, west) }
+func (l *ledger) westLogs(t require.TestingT) logs {
+	return l.logsOf(t, l.existing(west...))
+}
 
 // logsOf reads the longest replica of each partition from the disks of a site.
 func (l *ledger) logsOf(t require.TestingT, site []int32) logs {

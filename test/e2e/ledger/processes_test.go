@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -48,11 +49,7 @@ func installPython(t *testing.T) string {
 func (l *ledger) startApplications() {
 	l.step("the applications start")
 	l.File("history", "")
-	inJava := l.withClient("java", "java848", "java1071")
-	java := append([]string{testdata(l, "Clients.java")}, l.arguments(inJava)...)
-	kill, err := l.Cluster.StartClient(filepath.Join(l.Cluster.Dir, "java.log"), framework.ApplicationJars(l), java...)
-	require.NoError(l, err)
-	l.Cleanup(kill)
+	l.startJava(l.withClient("java", "java848", "java1071"))
 
 	binary := framework.RepositoryPath(l, "bin/test/ledger/goclients")
 	framework.Exec(l, "go", "build", "-C", testdata(l, "goclients"), "-buildvcs=false", "-o", binary)
@@ -60,6 +57,16 @@ func (l *ledger) startApplications() {
 
 	l.startPython(l.withClient("librdkafka", "aiokafka").withoutRole(replaced))
 	l.doomed = l.startPython(l.withRole(replaced))
+}
+
+func (l *ledger) startJava(apps applications) (kill func()) {
+	args := append([]string{testdata(l, "Clients.java")}, l.arguments(apps)...)
+	log := filepath.Join(l.Cluster.Dir, apps[0].name+".log")
+	kill, err := l.Cluster.StartClient(log, framework.ApplicationJars(l), args...)
+	require.NoError(l, err)
+	kill = sync.OnceFunc(kill)
+	l.Cleanup(kill)
+	return kill
 }
 
 func (l *ledger) startPython(apps applications) *framework.Daemon {

@@ -43,6 +43,8 @@ public record Clients(String bootstrap, Path dir, String client, String role, St
                 switch (role) {
                     case "plain" -> produce();
                     case "slow", "steady" -> transfer();
+                    case "every10ms" -> transferFast(10);
+                    case "every100ms" -> transferFast(100);
                     case "processor" -> process();
                     case "busy" -> consume(List.of("orders"));
                     default -> consume(List.of("orders", "debits", "credits"));
@@ -85,6 +87,31 @@ public record Clients(String bootstrap, Path dir, String client, String role, St
                 producer.commitTransaction();
                 log("committed", value);
                 sleep(2000);
+            }
+        } finally {
+            producer.close(Duration.ZERO);
+        }
+    }
+
+    void transferFast(long pause) {
+        var producer = producer(Map.of("bootstrap.servers", bootstrap, "transactional.id", name));
+        try {
+            producer.initTransactions();
+            for (int count = 1; ; count++) {
+                sleep(pause);
+                while (!Files.exists(dir.resolve("fast"))) sleep(100);
+                var value = newValue();
+                producer.beginTransaction();
+                producer.send(new ProducerRecord<>("fast-debits", value));
+                producer.send(new ProducerRecord<>("fast-credits", value));
+                if (count % 5 == 0) {
+                    producer.flush();
+                    log("canceled", value);
+                    producer.abortTransaction();
+                } else {
+                    producer.commitTransaction();
+                    log("committed", value);
+                }
             }
         } finally {
             producer.close(Duration.ZERO);

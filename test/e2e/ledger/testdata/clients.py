@@ -79,8 +79,9 @@ def librdkafka_fast_transfer(name, pause):
             log(name, "committed", value)
 
 
-def librdkafka_consume(name, topics):
-    config = {**LIBRDKAFKA, "group.id": name, "isolation.level": "read_committed"}
+def librdkafka_consume(client, name, topics):
+    connection = LIBRDKAFKA if client == "librdkafka" else {"bootstrap.servers": BOOTSTRAP}
+    config = {**connection, "group.id": name, "isolation.level": "read_committed"}
     with contextlib.closing(confluent_kafka.Consumer(config)) as consumer:
         consumer.subscribe(topics)
         while True:
@@ -140,7 +141,7 @@ def run(client, role, name):
             elif transfers:
                 librdkafka_transfer(name)
             else:
-                librdkafka_consume(name, topics)
+                librdkafka_consume(client, name, topics)
         except (Exception, asyncio.CancelledError) as error:
             log(name, "failed", repr(error))
         time.sleep(1)
