@@ -108,8 +108,11 @@ private def startOver(epoch: Int, end: Long): Unit = observerOldCopy.synchronize
 
 def deleteOldCopy(): Unit = log.foreach { log =>
   observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, new ObserverOldCopy.Log {
-    override def endOfEpoch(epoch: Int): Long = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, false).endOffset
-    override def hasRecords(from: Long, until: Long): Boolean = logHasRecords(log, from, until)
+    override def endOffset: Long = log.logEndOffset
+    override def hasRecordOf(epoch: Int, offset: Long): Boolean = {
+      val end = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, false)
+      end.leaderEpoch == epoch && logHasRecords(log, offset, end.endOffset)
+    }
   })
 }
 
@@ -127,6 +130,7 @@ private val observerTombstones = new ObserverTombstones
 
 def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long): Boolean = {
   val log = localLogOrException
+  observerOldCopy.leaderHighWatermark = highWatermark
   val mayHaveMissed = log.config.compact && isObserver(localBrokerId) && observerTombstones.mayHaveMissed(
     log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds())
   if (mayHaveMissed) {

@@ -45,8 +45,12 @@ private def oldCopies: Map[String, String] = {
 // region set-aside: a reassignment that was under way must not delete records that the leader may lack
 partitionsToDelete.filter(tp => metadataCache.contains(tp.topic)).foreach { tp =>
   val log = logManager.getLog(tp)
-  // The last argument makes Kafka rename the directory to *-stray, and keep it.
-  if (!log.isEmpty && mayHaveLastCopy(log.get.dir)) logManager.asyncDelete(tp, false, true, true)
+  if (!log.isEmpty && mayHaveLastCopy(log.get.dir)) {
+    // Kafka loads such a directory at startup, and deletes the segments below the start of the partition's present log.
+    scala.util.Try(new ObserverOldCopy().keep(log.get.dir, 0, 0, 0))
+    // The last argument makes Kafka rename the directory to *-stray, and keep it.
+    logManager.asyncDelete(tp, false, true, true)
+  }
 }
 // endregion
 

@@ -18,10 +18,9 @@ import java.util.regex.Pattern;
 public final class ObserverOldCopy {
     /** The log that replaces the old copy. */
     public interface Log {
-        /** Returns the offset at which an epoch ends, or -1. */
-        long endOfEpoch(int epoch);
-        /** Whether there is a record in [from, until). */
-        boolean hasRecords(long from, long until);
+        long endOffset();
+        /** Whether the log has a record of this leader epoch, at or after this offset. */
+        boolean hasRecordOf(int epoch, long offset);
     }
 
     /** The numbers are the arguments of {@link #keep}, and a random one. */
@@ -29,6 +28,8 @@ public final class ObserverOldCopy {
 
     /** False once the directory is known to have no old copy. */
     private boolean mayExist = true;
+    /** The high watermark in the last fetch response since the log has started over. */
+    public volatile long leaderHighWatermark = Long.MAX_VALUE;
     /** The path of an old copy whose records the present leader may lack, or null. */
     public volatile String unconfirmed;
 
@@ -42,6 +43,7 @@ public final class ObserverOldCopy {
      */
     public synchronized void keep(File dir, int epoch, long end, int leaderEpoch) throws IOException {
         mayExist = true;
+        leaderHighWatermark = Long.MAX_VALUE;
         Path copy = Files.createTempDirectory(dir.toPath(), "observer-old-copy-" + epoch + "-" + end + "-" + leaderEpoch + "-");
         for (String segment : list(dir)) {
             if (segment.endsWith(".log")) Files.createLink(copy.resolve(segment), dir.toPath().resolve(segment));
@@ -49,8 +51,9 @@ public final class ObserverOldCopy {
     }
 
     /**
-     * Call periodically. A later leader may have lost the old records, and compaction makes an epoch seem to end later
-     * than it did. So under such a leader, the new log must have the last old record, or a later one of its epoch.
+     * Call periodically. The new log must have caught up, because the newer values of the old keys can lie anywhere in
+     * it. A later leader may have lost the old records, so the new log then also needs the last of them, or a later one
+     * of its epoch.
      */
     public synchronized void deleteIfReplaced(File dir, int leaderEpoch, Log log) throws IOException {
         if (!mayExist) return;
@@ -61,9 +64,9 @@ public final class ObserverOldCopy {
             if (!copy.matches()) continue;
             found = true;
             long oldEnd = Long.parseLong(copy.group(2));
-            long newEnd = log.endOfEpoch(Integer.parseInt(copy.group(1)));
             boolean hasSameLeader = leaderEpoch == Integer.parseInt(copy.group(3));
-            boolean isReplaced = newEnd >= oldEnd && (hasSameLeader || log.hasRecords(oldEnd - 1, newEnd));
+            boolean isReplaced = log.endOffset() >= Math.max(oldEnd, leaderHighWatermark) &&
+                (hasSameLeader || log.hasRecordOf(Integer.parseInt(copy.group(1)), oldEnd - 1));
             if (oldEnd == 0 || isReplaced) Utils.delete(new File(dir, name));
             else if (!hasSameLeader) doubtful = new File(dir, name).getPath();
         }

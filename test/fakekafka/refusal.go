@@ -87,7 +87,7 @@ func (c *Cluster) electedEnd(p *partition, l *log, leaderEnd, fork int64) int64 
 				continue
 			}
 
-			isIntact := leaderEnd >= end || l.refusal != nil && fork == l.end
+			isIntact := leaderEnd == end || l.refusal != nil && fork == l.end
 			if isIntact && (l.refusal == nil || l.refusal.fork >= end || l.refusal.leaderEpoch <= epoch) {
 				lowest = min(lowest, end)
 			}

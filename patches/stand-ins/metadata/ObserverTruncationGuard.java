@@ -171,13 +171,13 @@ public final class ObserverTruncationGuard {
 
     /**
      * Returns the end of the elected log, if an election has given up this log's last records. Otherwise, it returns
-     * Long.MAX_VALUE. An election does not apply once the new leader has lost records of the elected log, and it does
-     * not end a refusal that such a loss has caused.
+     * Long.MAX_VALUE. An election does not apply if the leader's old records end elsewhere than the elected log, and it
+     * does not end a refusal that such a loss has caused.
      */
     private long electedEnd(int leaderId, int leaderEpoch, long leaderEnd, long from) {
         return ObserverReleases.current().electionsOf(log.partition()).stream()
             .filter(election -> log.lastEpoch() <= election.epoch && election.hasTakenPlace(leaderId, leaderEpoch, leaderEnd))
-            .filter(election -> leaderEnd >= election.end || isStopped() && from == log.endOffset())
+            .filter(election -> leaderEnd == election.end || isStopped() && from == log.endOffset())
             .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
             .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);
     }
@@ -208,7 +208,7 @@ public final class ObserverTruncationGuard {
         }
     }
 
-    /** A damaged file stops the replica too. An obsolete one remains if other jars have let the replica follow. */
+    /** A damaged file stops the replica too. It is obsolete if the records have expired, or other jars deleted them. */
     private void readRefusal() {
         fork = UNKNOWN;
         int lastEpoch = Integer.MAX_VALUE;
@@ -224,7 +224,7 @@ public final class ObserverTruncationGuard {
         } catch (IOException e) {
             ObserverIds.LOG.warn("Cannot read {}: {}", file(), e.toString());
         }
-        if (log.lastEpoch() > lastEpoch || log.endOffset() <= fork()) resume();
+        if (log.lastEpoch() > lastEpoch || !log.hasRecords(fork(), log.endOffset())) resume();
     }
 
     /** Ends a refusal. Call when this replica is elected. */

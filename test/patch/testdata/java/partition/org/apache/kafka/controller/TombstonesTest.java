@@ -34,9 +34,13 @@ public class TombstonesTest extends PartitionFixture {
     /** After a pause, the fetcher receives the record at an offset. */
     private void receive(long pauseMs, long offset, long highWatermark) {
         time().sleep(pauseMs);
-        var records = MemoryRecords.withRecords(offset, Compression.NONE, 4, new SimpleRecord(new byte[1], new byte[1]));
+        receiveInEpoch(4, offset, highWatermark);
+    }
+
+    private void receiveInEpoch(int epoch, long offset, long highWatermark) {
+        var records = MemoryRecords.withRecords(offset, Compression.NONE, epoch, new SimpleRecord(new byte[1], new byte[1]));
         var data = new FetchResponseData.PartitionData().setRecords(records).setHighWatermark(highWatermark);
-        fetcher().processPartitionData(topicPartition(), logEnd(), 4, data.setLogStartOffset(0));
+        fetcher().processPartitionData(topicPartition(), logEnd(), epoch, data.setLogStartOffset(0));
     }
 
     @Test
@@ -53,7 +57,7 @@ public class TombstonesTest extends PartitionFixture {
 
     /** The old log ends at offset 12, in epoch 4. A leader that has lost it writes a later epoch at its offsets. */
     @ParameterizedTest
-    @CsvSource({"4, 5, true", "4, 11, false", "5, 20, true", "5, 5, true"})
+    @CsvSource({"4, 5, true", "4, 11, false", "3, 20, true", "5, 20, true", "5, 5, true"})
     public void theOldCopyStaysUntilTheNewOneHasItsRecords(int epoch, long offset, boolean stays) {
         receive(0, 11, 12);
         long size = partition().localLogOrException().size();
@@ -62,8 +66,8 @@ public class TombstonesTest extends PartitionFixture {
         assertEquals(size, oldCopyBytes());
 
         restart(5);
-        appendAsFollower(offset, epoch);
-        if (epoch == 5) appendAsFollower(50, epoch);
+        receiveInEpoch(epoch, offset, 51);
+        receiveInEpoch(5, 50, 51);
         partition().deleteOldCopy();
         assertEquals(stays ? size : 0, oldCopyBytes());
     }
@@ -75,12 +79,25 @@ public class TombstonesTest extends PartitionFixture {
         receive(0, 11, 12);
         receive(RETENTION_MS + 1, 20, 100);
         restart(leaderEpoch);
-        appendAsFollower(5, 4);
-        appendAsFollower(50, leaderEpoch);
+        receiveInEpoch(4, 5, 51);
+        receiveInEpoch(leaderEpoch, 50, 51);
         partition().deleteOldCopy();
         assertEquals(stays, oldCopyBytes() > 0);
         withReplicaManager(replicas ->
             assertEquals(stays, describe("observer.state").containsKey("old-copy." + topicPartition())));
+    }
+
+    @Test
+    public void theOldCopyStaysUntilTheNewerValuesHaveArrived() {
+        receive(0, 11, 12);
+        receive(RETENTION_MS + 1, 20, 100);
+        receive(0, 20, 100);
+        partition().deleteOldCopy();
+        assertTrue(oldCopyBytes() > 0);
+
+        receive(0, 99, 100);
+        partition().deleteOldCopy();
+        assertEquals(0, oldCopyBytes());
     }
 
     @Test

@@ -19,6 +19,7 @@ import kafka.server.ReplicaFetcherThread;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.metadata.LeaderRecoveryState;
+import org.apache.kafka.metadata.observer.ObserverOldCopy;
 import org.apache.kafka.server.ResultWithPartitions;
 
 import org.junit.jupiter.api.Test;
@@ -250,6 +251,14 @@ public class TruncationTest extends PartitionFixture {
     }
 
     @Test
+    public void aRefusalIsObsoleteIfTheRecordsHaveExpired() {
+        stopAt(10, Map.of());
+        partition().truncateFullyAndStartAt(11, false, Optional.empty());
+        restart(5);
+        assertFalse(isStopped());
+    }
+
+    @Test
     public void aRefusalMovesToAnotherDirectory() {
         stopAt(10, Map.of());
         String other = startMove();
@@ -284,6 +293,8 @@ public class TruncationTest extends PartitionFixture {
         false | ID/0:3:5:102               | 1 | 10 | -1
         # the winner has lost records since
         false | ID/0:3:10                  | 1 | 0  | -1
+        # a stale leader with a longer log has replaced the winner
+        false | ID/0:3:11                  | 1 | 30 | -1
         # the records are newer than the election
         false | ID/0:2:10                  | 1 | 10 | -1
         false | AAAAAAAAAAAAAAAAAAAAAA/0:3:10 | 1 | 10 | -1
@@ -318,11 +329,13 @@ public class TruncationTest extends PartitionFixture {
 
     @ParameterizedTest
     @CsvSource({"true, true, true", "true, false, false", "false, true, false"})
-    public void aReassignmentSetsAStoppedReplicaAside(boolean stops, boolean topicRemains, boolean isKept) {
+    public void aReassignmentSetsAStoppedReplicaAside(boolean stops, boolean topicRemains, boolean isKept) throws IOException {
         observeTwoEpochs(Map.of());
+        var log = partition().localLogOrException();
         if (stops) diverge(1, 10);
         String directory = removeReplica(topicRemains);
         assertTrue(directory.endsWith(isKept ? "-stray" : "-delete"), directory);
+        assertEquals(isKept, ObserverOldCopy.existsIn(log.dir()));
         withReplicaManager(replicas ->
             assertEquals(isKept, describe("observer.state").getOrDefault("old-copy." + topicPartition(), "").endsWith(directory)));
     }
