@@ -110,4 +110,4 @@ spec:
       - resource: {type: group, name: "*"}
         operations: [Read]
       - resource: {type: transactionalId, name: "*"}
-        operations: [Describe]
+        operations: [Write]

@@ -105,8 +105,8 @@ func (r *run) repairTransactions(ctx context.Context) error {
 	}
 
 	patience := txn.MarkerTimeout
-	if len(r.waiting) > 0 {
-		patience = 0
+	if len(r.waiting) > 0 { // some markers have to wait for the withheld partitions
+		patience = 2 * time.Second
 	}
 	return r.fence(ctx, found, patience)
 }
