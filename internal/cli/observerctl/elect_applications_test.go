@@ -32,8 +32,8 @@ func visible(c *ctltest.Incident, topic string, partition int32) []string {
 	return values(records)
 }
 
-// loseAnAbortMarker leaves "aborted" open in the observer's orders-0. The same producer's next transaction is committing
-// when the full replicas fail. Its record "committed" is in payments.
+// loseAnAbortMarker leaves "aborted" open in the observer's orders-0. The same producer's next transaction is
+// committing when the full replicas fail. Its record "committed" is in payments.
 func loseAnAbortMarker(c *ctltest.Incident, coordinators []int32) {
 	c.CreateTopic(fakekafka.TransactionsTopic, 1, coordinators)
 	c.CreateTopic("payments", 1, ctltest.OneObserver)
@@ -202,6 +202,95 @@ func TestACoordinatorWaitsForAWithheldPartitionThatLacksAnAbortMarker(t *testing
 
 		require.NotContains(c.T, visible(c, "orders", 0), "aborted")
 		require.Contains(c.T, visible(c, "payments", 0), "committed")
+	})
+}
+
+func TestACoordinatorWaitsUntilTheAbortMarkerIsWritten(t *testing.T) {
+	for name, firstRun := range map[string]func(*ctltest.Incident){
+		"the topic is not selected": func(c *ctltest.Incident) {
+			runElect(c, exit.Failed, "--fenced payments "+fakekafka.TransactionsTopic)
+		},
+		"its setting is refused": func(c *ctltest.Incident) {
+			c.Freeze("orders")
+			runElect(c, exit.Failed, "--fenced")
+			c.Freeze()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+				loseAnAbortMarker(c, ctltest.OneObserver)
+				firstRun(c)
+
+				runElect(c, exit.Done, "--fenced")
+
+				require.NotContains(c.T, visible(c, "orders", 0), "aborted")
+			})
+		})
+	}
+}
+
+// loseAnAbort leaves "aborted" open and undecided on the observer. The producer is about to commit its next transaction.
+func loseAnAbort(c *ctltest.Incident) *fakekafka.Producer {
+	producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "transfers", Timeout: time.Hour})
+	require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "aborted"}))
+	c.Stop(4)
+	require.NoError(c.T, producer.Abort())
+	require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "lost"}))
+	c.Kill(1, 2, 3)
+	c.Start(4)
+	return producer
+}
+
+func TestASecondElectionFencesProducersToo(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+		c.Kill(1, 2, 3)
+		runElect(c, exit.Done, "--fenced")
+		c.Start(1, 2, 3)
+		producer := loseAnAbort(c)
+
+		runElect(c, exit.Done, "--fenced")
+
+		require.Error(c.T, producer.Commit())
+	})
+}
+
+func TestARepeatedRunReportsACommitThatWasFasterThanTheFencing(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+		producer := loseAnAbort(c)
+		ctx, kill := context.WithCancel(c.T.Context())
+		c.AfterChange(func() {
+			if c.Partition(fakekafka.TransactionsTopic, 0).Leader == 4 {
+				kill()
+			}
+		})
+		c.Try(ctx, "elect", "--fenced")
+		c.AfterChange(nil)
+		c.SetTopicConfig(fakekafka.TransactionsTopic, kafka.MinISRKey, "1")
+		require.NoError(c.T, producer.Commit())
+
+		require.Len(c.T, runElect(c, exit.Failed, "--fenced").Mistaken, 1)
+	})
+}
+
+func TestAGroupIsRewoundToTheEndOfTheElectionThatItHasPassed(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+		c.Kill(1, 2, 3)
+		runElect(c, exit.Failed, "--fenced orders")
+		c.Start(1, 2, 3)
+		c.Write("orders", 2)
+		c.Stop(4)
+		c.Write("orders", 3)
+		require.NoError(c.T, c.Reassign(fakekafka.OffsetsTopic, 0, 1, 2, 3, 5))
+		require.NoError(c.T, c.CommitOffset("billing", "orders", 0, 10, c.Partition("orders", 0).LeaderEpoch))
+		c.Kill(1, 2, 3)
+		c.Start(4)
+
+		runElect(c, exit.Done, "--fenced")
+
+		require.EqualValues(c.T, 7, c.CommittedOffset("billing", "orders", 0))
 	})
 }
 

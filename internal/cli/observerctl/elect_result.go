@@ -48,11 +48,18 @@ func (o *electOptions) printNames(env *cmdutil.Env, names []string, format strin
 	}
 }
 
+// withheld returns the names of either the transaction coordinators' withheld partitions, or the others.
+func withheld(r elect.Result, ofCoordinators bool) []string {
+	return lo.FilterMap(r.Withheld, func(id kafka.PartitionID, _ int) (string, bool) {
+		return id.String(), (id.Topic == txn.StateTopic) == ofCoordinators
+	})
+}
+
 func (o *electOptions) printGroups(env *cmdutil.Env) error {
 	r := o.outcome.Result
 	err := printRewinds(env, r.Rewinds, "rewound")
-	withheld := lo.Map(r.Withheld, func(id kafka.PartitionID, _ int) string { return id.String() })
-	o.printNames(env, withheld, "These partitions were not elected, because a group could skip their new records: %s.")
+	o.printNames(env, withheld(r, false), "These partitions were not elected, because a group could skip their new "+
+		"records: %s.")
 	o.printNames(env, r.Running, "These groups still have members: %s. Stop their consumers, and run the command again. "+
 		"To accept that a group may skip records, add --skip-group with its name.")
 	o.printNames(env, r.Failed, "These groups were not rewound, and may skip new records: %s. Stop their consumers, or "+
@@ -80,6 +87,11 @@ func (o *electOptions) printTransactions(env *cmdutil.Env) (err error) {
 		return fmt.Sprintf("%s (producer %d, offsets %d to %d)", p.PartitionID, p.ProducerID, p.FirstOffset, p.MarkerOffset)
 	}
 	hanging := lo.Uniq(lo.Map(r.Hanging, func(t txn.Transaction, _ int) string { return t.String() }))
+	o.printNames(env, withheld(r, true), "These partitions were not elected, because their coordinators could publish "+
+		"aborted records of a topic that still rejects writes: %s. Run the command again for that topic and for them, even "+
+		"if the lost brokers return.")
+	o.printNames(env, r.Stuck, "These producers need another transactional.id, because the coordinator has lost their "+
+		"epochs: %s.")
 	o.printNames(env, r.Fenced, "These producers were fenced, and must restart: %s.")
 	o.printNames(env, r.Unfenced, "These producers are not fenced yet: %s. Keep them stopped, and run the command again.")
 	o.printNames(env, hanging, "Transactions still hang in %s, and block read_committed consumers. Run the command again "+

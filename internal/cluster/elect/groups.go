@@ -42,30 +42,26 @@ type groupState struct {
 	deadline time.Time
 }
 
-// repair compares the groups with the given ends. It reports the groups that [operate.LogEnd.Contradicts] them.
-func (plan *Plan) repair(
-	client *kafka.Client, s *kafka.Snapshot, all []operate.LogEnd, onContradiction func(group string),
-) group.Repair {
-	ends := lo.KeyBy(all, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
+// repair compares the groups with the recorded ends. It reports each group that contradicts them.
+func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, onContradiction func(group string)) group.Repair {
+	ends := lo.GroupBy(plan.note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
 	return group.Repair{
 		Coordinators: group.NewCoordinators(client, s),
-		To: func(id kafka.PartitionID) (int64, bool) {
-			end, found := ends[id]
-			return end.Limit(-1), found
-		},
+		To:           func(id kafka.PartitionID) (int64, bool) { return operate.LowestLimit(ends[id], -1), len(ends[id]) > 0 },
 		Limit: func(key group.Key, commit group.Commit) int64 {
 			if plan.note.Checked && !slices.Contains(plan.note.Groups, key.Group) {
 				return math.MaxInt64
 			}
-			if ends[key.PartitionID].Contradicts(commit.Offset, commit.LeaderEpoch) {
+			contradicts := func(end operate.LogEnd) bool { return end.Contradicts(commit.Offset, commit.LeaderEpoch) }
+			if slices.ContainsFunc(ends[key.PartitionID], contradicts) {
 				onContradiction(key.Group)
 			}
-			return ends[key.PartitionID].Limit(commit.LeaderEpoch)
+			return operate.LowestLimit(ends[key.PartitionID], commit.LeaderEpoch)
 		},
 	}
 }
 
-// rewindGroups rewinds the groups that have no members, and withholds the topics in which the others could skip records.
+// rewindGroups rewinds the groups that have no members, and withholds the topics that the others read.
 func (r *run) rewindGroups(ctx context.Context) error {
 	if err := r.rewind(ctx); err != nil {
 		return err
@@ -99,18 +95,28 @@ func (r *run) rewind(ctx context.Context) error {
 		return nil
 	}
 	var mu sync.Mutex
-	repair := r.repair(r.client, r.now, r.note.Ends, func(name string) {
+	repair := r.repair(r.client, r.now, func(name string) {
 		mu.Lock()
 		defer mu.Unlock()
 		r.result.Unverified = slices.Sorted(slices.Values(lo.Union(r.result.Unverified, []string{name})))
 	})
+	// A commit that this run has written has no leader epoch, and would get the lowest limit.
+	limit := repair.Limit
+	repair.Limit = func(key group.Key, commit group.Commit) int64 {
+		if own, found := r.groups.rewinds[key]; found && own.To == commit.Offset {
+			return commit.Offset
+		}
+		return limit(key, commit)
+	}
+
 	groups, err := repair.RewindIdle(ctx, r.SkipGroups)
 	if isRepeated := r.groups.latest != nil; isRepeated {
 		r.excuseNewCommits(groups)
 	}
 	r.groups.latest = lo.KeyBy(groups, func(g group.Group) string { return g.Name })
-	succeeded := lo.OmitBy(r.groups.rewinds, func(_ group.Key, rewind group.Rewind) bool { return rewind.Problem != "" })
-	r.groups.rewinds = lo.Assign(succeeded, lo.KeyBy(group.Rewinds(groups), func(r group.Rewind) group.Key { return r.Key }))
+	maps.DeleteFunc(r.groups.rewinds, func(_ group.Key, rewind group.Rewind) bool { return rewind.Problem != "" })
+	attempts := lo.KeyBy(group.Rewinds(groups), func(rewind group.Rewind) group.Key { return rewind.Key })
+	r.groups.rewinds = lo.Assign(r.groups.rewinds, attempts)
 	r.result.Rewinds = slices.SortedFunc(maps.Values(r.groups.rewinds), func(a, b group.Rewind) int {
 		return a.Compare(b.Key)
 	})
@@ -148,13 +154,14 @@ func (r *run) awaitGroups(ctx context.Context) error {
 	})
 }
 
-// checkGroupsAgain finds the commits that have arrived since the elections: those of transactions, and of consumers that
-// are no members.
+// checkGroupsAgain finds the commits that have arrived since the elections: those of transactions, and of consumers
+// that are no members.
 func (r *run) checkGroupsAgain(ctx context.Context) (err error) {
 	if len(r.waiting) < len(r.Elections) {
 		err = r.rewind(ctx)
 	}
-	r.result.Failed = lo.Without(slices.Sorted(slices.Values(group.Failed(lo.Values(r.groups.latest)))), r.result.Running...)
+	r.result.Failed = lo.Without(group.Failed(lo.Values(r.groups.latest)), r.result.Running...)
+	slices.Sort(r.result.Failed)
 	return err
 }
 
@@ -162,7 +169,8 @@ func (r *run) checkGroupsAgain(ctx context.Context) (err error) {
 func (r *run) groupsLeft() []string {
 	withheld := lo.Keyify(r.result.Withheld)
 	groups := lo.Reject(lo.Values(r.groups.latest), func(g group.Group, _ int) bool {
-		return len(g.Changes) > 0 && lo.EveryBy(g.Changes, func(c group.Change) bool { return lo.HasKey(withheld, c.PartitionID) })
+		isWithheld := func(c group.Change) bool { return lo.HasKey(withheld, c.PartitionID) }
+		return len(g.Changes) > 0 && lo.EveryBy(g.Changes, isWithheld)
 	})
 	return slices.Sorted(slices.Values(group.Failed(groups)))
 }

@@ -27,7 +27,8 @@ func largeElection(topics int) (*kafka.Snapshot, *operate.Election, electedEnds)
 		note.MinISR = append(note.MinISR, operate.MinISR{Topic: t.Name, Original: 2, Lowered: 1, Inherited: i%4 > 0})
 
 		for partition := range int32(3) {
-			id, epoch, observer := kafka.PartitionID{Topic: t.Name, Partition: partition}, random.Int32N(100), 13+random.Int32N(3)
+			id := kafka.PartitionID{Topic: t.Name, Partition: partition}
+			epoch, observer := random.Int32N(100), 13+random.Int32N(3)
 			replicas := []int32{observer, 0, 0, observer}
 			for j, broker := range random.Perm(12)[:3] {
 				replicas[j] = int32(broker + 1)
@@ -38,7 +39,8 @@ func largeElection(topics int) (*kafka.Snapshot, *operate.Election, electedEnds)
 			if i%500 == 0 {
 				end.Fork = new(end.Offset / 2)
 			}
-			note.Orders, note.Ends = append(note.Orders, operate.Order{PartitionID: id, Replicas: replicas}), append(note.Ends, end)
+			note.Orders = append(note.Orders, operate.Order{PartitionID: id, Replicas: replicas})
+			note.Ends = append(note.Ends, end)
 			entry, _ := ends.entry(&t, partition, epoch)
 			entry.End, entry.Winner = end.Offset, kafka.Known(observer)
 			log := kafka.Log{Broker: observer, End: kafka.Known(end.Offset)}

@@ -119,7 +119,7 @@ func (r *run) awaitWrites(ctx context.Context, isDue func(topic string) bool) (e
 	due := lo.Filter(r.expectWrites(), func(id kafka.PartitionID, _ int) bool {
 		return isDue(id.Topic) && !lo.HasKey(waiting, id)
 	})
-	if len(due) > 0 {
+	if slices.ContainsFunc(r.stranded, func(id kafka.PartitionID) bool { return isDue(id.Topic) }) {
 		r.now, _, err = safety.AwaitWrites(ctx, r.client, due)
 	}
 	return err

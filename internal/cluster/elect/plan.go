@@ -10,7 +10,6 @@ package elect
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/samber/lo"
@@ -44,16 +43,19 @@ type Plan struct {
 	SkipGroups []string
 
 	s *kafka.Snapshot
-	// note includes the changes of earlier runs. resumes is set if there were any, and wasChecked if they were finished.
-	note                operate.Election
-	resumes, wasChecked bool
-	preview             preview
-	ends                electedEnds
-	journal             *journal
+	// note includes the changes of earlier runs. resumes is set if there were any, and wasFinished if they have
+	// left no transaction to repair.
+	note                 operate.Election
+	resumes, wasFinished bool
+	preview              preview
+	ends                 electedEnds
+	journal              *journal
 	// list holds the updates that take Unlist off the observer list, and reorder the assignments with the winners first.
 	list    kafka.ConfigUpdates
 	reorder []kafka.Assignment
 	losses  []safety.Loss
+	// unselected are the elections that the operator has left out.
+	unselected []triage.Election
 	// stranded lists the partitions that should accept writes afterwards.
 	stranded []kafka.PartitionID
 	// tooFew has the topics that reject writes unless their min.insync.replicas is lowered.
@@ -71,11 +73,12 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 		return plan, err
 	}
 	plan.note, plan.resumes = lo.FromPtr(earlier), earlier != nil
-	plan.wasChecked = plan.note.Checked
+	plan.wasFinished = plan.note.Checked && len(plan.note.Hanging)+len(plan.note.Unfenced) == 0
 
 	for _, e := range triage.PlanElections(s) {
 		p, _ := health.Find(s, e.PartitionID)
 		if !selection.Selects(p) {
+			plan.unselected = append(plan.unselected, e)
 			continue
 		}
 		e = refuseConflict(p, e)
@@ -176,18 +179,18 @@ func (plan *Plan) record() {
 		note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool { return end.Topic != txn.StateTopic })
 	}
 	note.Elected, note.Checked, note.Groups = false, false, nil
-	ends := lo.KeyBy(note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
+	// An earlier end still applies if the winner has records from after that election.
+	elected := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
+	note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool {
+		e, found := elected[end.PartitionID]
+		return found && e.Logs[0].LastEpoch.Value <= end.Epoch
+	})
 	for _, e := range plan.Elections {
-		// An earlier, lower end still applies if the winner has records from after that election.
-		end := plan.logEnd(e)
-		earlier, found := ends[e.PartitionID]
-		if applies := found && e.Logs[0].LastEpoch.Value > earlier.Epoch; !applies || end.Limit(-1) < earlier.Limit(-1) {
-			ends[e.PartitionID] = end
-		}
+		note.Ends = append(note.Ends, plan.logEnd(e))
 		note.Offline = sortedUnion(note.Offline, e.Offline)
 		plan.ends.add(plan.s, e)
 	}
-	note.Ends = slices.SortedFunc(maps.Values(ends), func(a, b operate.LogEnd) int { return a.Compare(b.PartitionID) })
+	slices.SortFunc(note.Ends, operate.CompareEnds)
 }
 
 // logEnd describes the winner's log.

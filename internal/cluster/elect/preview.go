@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/textutil"
 )
@@ -28,7 +29,7 @@ type preview struct {
 	// an unfinished run elected their partitions.
 	open               []txn.Open
 	openAtInterruption []txn.Transaction
-	// mayEndTransactions is set if there are transactional producers to examine. Without an open transaction, that is
+	// mayEndTransactions is set if the run examines the transactional producers. Without an open transaction, that is
 	// optional, and depends on the permissions.
 	mayEndTransactions bool
 }
@@ -42,10 +43,10 @@ func (plan *Plan) Examine(ctx context.Context, client *kafka.Client) error {
 	if len(plan.Elections) > 0 {
 		briefly, cancel := context.WithTimeout(ctx, previewTimeout)
 		defer cancel()
-		repair := plan.repair(client, plan.s, plan.note.Ends, func(string) {})
+		repair := plan.repair(client, plan.s, func(string) {})
 		plan.preview.groups, plan.preview.groupsErr = repair.Preview(briefly, search, plan.SkipGroups)
 	}
-	if plan.note.Checked && len(plan.note.Hanging)+len(plan.note.Unfenced) == 0 {
+	if plan.s.Topic(txn.StateTopic) == nil || len(plan.note.Ends) == 0 || plan.wasFinished && len(plan.Elections) == 0 {
 		return nil
 	}
 	return plan.examineTransactions(ctx, search)
@@ -53,12 +54,12 @@ func (plan *Plan) Examine(ctx context.Context, client *kafka.Client) error {
 
 func (plan *Plan) examineTransactions(ctx context.Context, search txn.Search) error {
 	producers, err := search.List(ctx, search.MayHang())
-	if err != nil || len(producers) == 0 {
+	if err != nil {
 		return err
 	}
+	withProducers := lo.Keyify(txn.PartitionsOf(producers))
 	for _, end := range plan.note.Ends {
-		hasProducers := func(o txn.Open) bool { return o.PartitionID == end.PartitionID }
-		if !plan.wasChecked && plan.s.LeaderOf(end.PartitionID) != kafka.None && slices.ContainsFunc(producers, hasProducers) {
+		if !plan.wasFinished && plan.s.LeaderOf(end.PartitionID) != kafka.None && lo.HasKey(withProducers, end.PartitionID) {
 			open, err := search.OpenAtEndOf(ctx, end.PartitionID, end.Epoch)
 			if err != nil {
 				return err
@@ -100,14 +101,20 @@ func (plan *Plan) applicationRisks() (risks []string) {
 		"were killed: %s.", groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 }))
 	add("These groups have no members, because their consumers call assign(). Stop those first, or they can skip new "+
 		"records: %s.", groupsWhere(func(g group.Group) bool { return !g.Subscribed && len(g.Affected) > 0 }))
+	if slices.ContainsFunc(plan.Elections, func(e triage.Election) bool { return e.Topic == group.OffsetsTopic }) {
+		add("These groups have no commits, or have lost all of them. They start at auto.offset.reset, which by default "+
+			"skips all existing records: %s.", groupsWhere(func(g group.Group) bool { return g.Subscribed && !g.HasCommits }))
+	}
 	add("These groups are neither awaited nor rewound, and can skip new records: %s.", plan.SkipGroups)
 	if plan.preview.groupsErr != nil {
 		risks = append(risks, fmt.Sprintf("The groups could not be listed in advance: %s. Stop the consumers that call "+
 			"assign(), or they can skip new records.", kafka.Reason(plan.preview.groupsErr, "READ on "+group.OffsetsTopic)))
 	}
-	add("The groups and transactions of %s cannot be checked, because those partitions stay without a leader. Such "+
+	add("The groups and transactions of %s cannot be checked, because those partitions will not accept writes. Such "+
 		"groups can skip records, and aborted records can become visible.", partitionsWhere(func(p health.Partition) bool {
-		return isCoordinators(p.Topic.Name) && search.Source(p.PartitionID()) == kafka.None
+		isKept := func(k KeptMinISR) bool { return k.Topic == p.Topic.Name }
+		return isCoordinators(p.Topic.Name) &&
+			(slices.ContainsFunc(plan.Kept, isKept) || search.Source(p.PartitionID()) == kafka.None)
 	}))
 	add("Kafka may elect %s before the groups and transactions are repaired, because it allows unclean elections there.",
 		partitionsWhere(func(p health.Partition) bool {
@@ -117,7 +124,7 @@ func (plan *Plan) applicationRisks() (risks []string) {
 	open := lo.Map(plan.preview.open, func(o txn.Open, _ int) string { return o.String() })
 	add("Transactions are open in %s. Each is ended as its coordinator has decided, and aborted if that is unknown. One "+
 		"that was committed stays incomplete if the elected logs lack a part of it. Stop their producers first, or one may "+
-		"commit before it is fenced.", open)
+		"commit before it is fenced. A producer whose latest epochs are lost may need another transactional.id.", open)
 	if len(open) > 0 {
 		add("The coordinators of %s are running, so they can commit before that. Aborted records then become visible if "+
 			"their marker is lost.", partitionsWhere(func(p health.Partition) bool {

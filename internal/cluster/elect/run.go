@@ -21,7 +21,8 @@ import (
 type Result struct {
 	// Failing counts the selected partitions that had lost their full replicas, and still reject writes.
 	Failing int `json:"failing"`
-	// Withheld lists the planned elections that did not take place, because a group could have skipped records.
+	// Withheld lists the planned elections that did not take place, because a group could have skipped records, or a
+	// coordinator could have published aborted ones.
 	Withheld []kafka.PartitionID `json:"withheld,omitempty"`
 	// Unchecked is set if some coordinators were unavailable, so that groups and transactions may have been overlooked.
 	Unchecked bool `json:"unchecked,omitempty"`
@@ -32,7 +33,7 @@ type Result struct {
 // NeedsAttention reports whether writes still fail, or an application may be affected.
 func (r Result) NeedsAttention() bool {
 	groups := len(r.Running) + len(r.Failed) + len(r.Unverified)
-	transactions := len(r.Hanging) + len(r.Unfenced) + len(r.Published) + len(r.Mistaken)
+	transactions := len(r.Hanging) + len(r.Unfenced) + len(r.Stuck) + len(r.Published) + len(r.Mistaken)
 	return r.Failing+groups+transactions > 0 || r.Unchecked
 }
 
@@ -101,10 +102,11 @@ func (plan *Plan) needs() []kafka.Permission {
 	return needs
 }
 
-// CoordinatorsWork reports whether all coordinators of groups and transactions can answer and write.
-func CoordinatorsWork(s *kafka.Snapshot) bool {
+// CoordinatorsWork reports whether all coordinators of groups and transactions can answer and write, apart from
+// those of the given partitions.
+func CoordinatorsWork(s *kafka.Snapshot, except ...kafka.PartitionID) bool {
 	for p := range health.Partitions(s) {
-		if isCoordinators(p.Topic.Name) && p.State() != health.Writable {
+		if isCoordinators(p.Topic.Name) && p.State() != health.Writable && !slices.Contains(except, p.PartitionID()) {
 			return false
 		}
 	}
@@ -147,7 +149,8 @@ func (r *run) secondRound(ctx context.Context) error {
 	if len(r.withheld) == 0 {
 		return nil
 	}
-	for _, step := range []func(context.Context) error{r.awaitGroups, r.rewindGroups, r.electLeaders, r.repairTransactions} {
+	steps := []func(context.Context) error{r.awaitGroups, r.rewindGroups, r.electLeaders, r.repairTransactions}
+	for _, step := range steps {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -171,21 +174,11 @@ func (r *run) conclude(ctx context.Context) (err error) {
 	}
 
 	r.forgetWithheld()
-	if r.result.Unchecked = r.lacksCoordinators(); !r.result.Unchecked {
+	if r.result.Unchecked = !CoordinatorsWork(r.now, r.result.Withheld...); !r.result.Unchecked {
 		r.note.Checked, r.note.Groups, r.note.Unfenced = true, r.groupsLeft(), r.result.Unfenced
 		r.note.Hanging = lo.Uniq(lo.Map(r.result.Hanging, func(t txn.Transaction, _ int) string { return t.String() }))
 	}
 	return r.journal.store(ctx, r.client, &r.note, r.ends)
-}
-
-// lacksCoordinators is the opposite of [CoordinatorsWork], but ignores the partitions that the run has withheld.
-func (r *run) lacksCoordinators() bool {
-	for p := range health.Partitions(r.now) {
-		if isCoordinators(p.Topic.Name) && p.State() != health.Writable && !slices.Contains(r.result.Withheld, p.PartitionID()) {
-			return true
-		}
-	}
-	return false
 }
 
 // forgetWithheld removes from the note what the run has not carried out.

@@ -2,13 +2,13 @@ package elect
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
 )
@@ -22,6 +22,8 @@ type TransactionResult struct {
 	// Fenced and Unfenced list the transactional IDs whose last outcome is in doubt.
 	Fenced   []string `json:"fencedProducers,omitempty"`
 	Unfenced []string `json:"unfencedProducers,omitempty"`
+	// Stuck lists the transactional IDs that are unusable; see [txn.Open.Stuck].
+	Stuck []string `json:"stuckProducers,omitempty"`
 	// Published lists the transactions that were not committed, but that a later commit has made visible.
 	Published []txn.Published `json:"publishedTransactions,omitempty"`
 	// Mistaken lists those that a running producer has committed before it was fenced; see [txn.Open.MayBeMistaken].
@@ -34,23 +36,29 @@ type transactionState struct {
 	examined []txn.Open
 }
 
-// search reads each partition from its leader, or else from its planned one.
+// search reads each partition from its leader, or else from its best log. That includes the partitions which are not
+// selected, because their aborted records depend on the coordinators that are.
 func (plan *Plan) search(client *kafka.Client, s *kafka.Snapshot) txn.Search {
-	winners := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
-	ends := lo.KeyBy(plan.note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
+	sources, ends := map[kafka.PartitionID]int32{}, map[kafka.PartitionID]int64{}
+	for _, end := range plan.note.Ends {
+		ends[end.PartitionID] = end.Offset // the latest election is last
+	}
+	others := lo.Reject(plan.unselected, func(e triage.Election, _ int) bool {
+		return e.Leader == kafka.None || isCoordinators(e.Topic)
+	})
+	for _, e := range slices.Concat(plan.Elections, others) {
+		sources[e.PartitionID], ends[e.PartitionID] = e.Leader, e.Logs[0].End.Value
+	}
 	return txn.Search{
 		Client:   client,
 		Snapshot: s,
 		Source: func(id kafka.PartitionID) int32 {
-			if e, isPlanned := winners[id]; isPlanned && s.LeaderOf(id) == kafka.None {
-				return e.Leader
+			if broker, found := sources[id]; found && s.LeaderOf(id) == kafka.None {
+				return broker
 			}
 			return s.LeaderOf(id)
 		},
-		TruncationOffset: func(id kafka.PartitionID) (int64, bool) {
-			end, found := ends[id]
-			return end.Limit(-1), found
-		},
+		TruncationOffset: func(id kafka.PartitionID) (int64, bool) { return ends[id], lo.HasKey(ends, id) },
 	}
 }
 
@@ -73,7 +81,10 @@ func (r *run) fenceSurvivors(ctx context.Context, isDue func(topic string) bool)
 func (r *run) fence(ctx context.Context, found txn.Producers, patience time.Duration) (err error) {
 	all := &r.transactions.producers
 	*all, err = txn.Fence(ctx, r.client, r.now, all.With(found), patience)
-	r.result.Fenced, r.result.Unfenced = txn.IDs(all.Fenced), txn.IDs(slices.Concat(all.Pending, all.Denied))
+	stuck := lo.FilterMap(r.transactions.examined, func(o txn.Open, _ int) (string, bool) { return o.Stuck, o.Stuck != "" })
+	r.result.Fenced = txn.IDs(all.Fenced)
+	r.result.Stuck = lo.Uniq(lo.Without(stuck, r.result.Fenced...))
+	r.result.Unfenced = lo.Without(txn.IDs(slices.Concat(all.Pending, all.Denied)), stuck...)
 	return err
 }
 
@@ -89,10 +100,10 @@ func (r *run) repairTransactions(ctx context.Context) error {
 		return err
 	}
 
-	// A producer's next commit would publish the aborted records of a withheld partition, so its coordinator waits too.
+	// A producer's next commit would publish the aborted records that have no marker yet, so its coordinator waits.
 	mustWait := map[kafka.PartitionID]bool{}
 	for _, o := range left {
-		if o.MustAbort() && o.TransactionalID != "" && r.withheld[o.Topic] {
+		if o.MustAbort() && o.TransactionalID != "" {
 			mustWait[r.now.Topic(txn.StateTopic).PartitionFor(o.TransactionalID)] = true
 		}
 	}
@@ -116,7 +127,7 @@ func (r *run) examine(ctx context.Context, search txn.Search) (open []txn.Open, 
 	if !r.preview.mayEndTransactions {
 		return nil, found, nil
 	}
-	if open, err = search.Find(ctx, search.MayHang()); len(open) == 0 || err != nil {
+	if open, err = search.Find(ctx, search.MayHang()); err != nil {
 		return nil, found, err
 	}
 	r.transactions.examined = append(r.transactions.examined, open...)
@@ -139,7 +150,7 @@ func (r *run) endHanging(ctx context.Context, search txn.Search, open []txn.Open
 		return slices.ContainsFunc(stillOpen, func(now txn.Open) bool { return now.Is(o.Transaction) })
 	})
 	for _, o := range left {
-		if !r.withheld[o.Topic] {
+		if r.now.LeaderOf(o.PartitionID) != kafka.None {
 			r.result.Hanging = append(r.result.Hanging, o.Transaction)
 		}
 	}
@@ -179,25 +190,26 @@ func (r *run) findPublished(ctx context.Context) (err error) {
 	if !r.preview.mayEndTransactions || !search.IsComplete() {
 		return nil
 	}
-	if r.result.Mistaken, err = search.FindMistaken(ctx, r.transactions.examined); err != nil {
-		return err
-	}
 
-	// A transaction that has vanished since the plan was ended by a running coordinator.
 	watched := r.preview.openAtInterruption
 	for _, o := range r.preview.open {
-		i := slices.IndexFunc(r.transactions.examined, func(other txn.Open) bool { return other.Is(o.Transaction) })
+		// A transaction that has vanished since the plan was ended by a running coordinator.
 		truncatedAt, truncated := search.TruncationOffset(o.PartitionID)
-		isWatched := slices.ContainsFunc(watched, o.Is)
-		hasVanished := i < 0 && truncated && o.FirstOffset < truncatedAt
-		if !isWatched && (hasVanished || i >= 0 && r.transactions.examined[i].MustAbort()) {
+		isExamined := slices.ContainsFunc(r.transactions.examined, func(other txn.Open) bool { return o.Is(other.Transaction) })
+		if !isExamined && truncated && o.FirstOffset < truncatedAt {
 			watched = append(watched, o.Transaction)
 		}
 	}
-	published, _, err := search.FindPublished(ctx, watched)
-	r.result.Published = published
-	r.result.Mistaken = slices.DeleteFunc(r.result.Mistaken, func(m txn.Published) bool {
-		return slices.ContainsFunc(published, func(p txn.Published) bool { return p.Is(m.Transaction) })
-	})
+	for _, o := range r.transactions.examined {
+		if o.MustAbort() || o.MayBeMistaken() {
+			watched = append(watched, o.Transaction)
+		}
+	}
+	watched = lo.UniqBy(watched, func(t txn.Transaction) string { return fmt.Sprint(t.PartitionID, "@", t.FirstOffset) })
+
+	if r.result.Published, _, err = search.FindPublished(ctx, watched); err != nil {
+		return err
+	}
+	r.result.Mistaken, err = search.FindMistaken(ctx, watched)
 	return err
 }

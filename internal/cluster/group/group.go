@@ -70,9 +70,11 @@ type Group struct {
 	Changes  []Change
 	// Members are known only if the group is affected. After [Repair.Apply], they are the members that were removed.
 	Members []Member
-	// HasMembers is set whether or not it is. Reads lists the topics that need a repair, and that the members may have read.
+	// HasMembers is known for every group. Reads lists the topics that need a repair, and that its members may have read.
 	HasMembers bool
 	Reads      []string
+	// HasCommits is set if it has a commit in any partition.
+	HasCommits bool
 	// Subscribed is set if the group has ever had members. Consumers that call assign() are not members.
 	Subscribed bool
 	// MaySkip is set if a repair with [Repair.Start] cannot keep the group from skipping new records. Either its
@@ -85,8 +87,7 @@ type Group struct {
 	// Err is why the group could not be examined or repaired.
 	Err error
 
-	groupType  string
-	hasCommits bool
+	groupType string
 }
 
 // NeedsRepair reports whether the group could skip records. That is possible even if its commits are right, because a
@@ -102,7 +103,7 @@ func (g Group) NeedsRepair() bool { return g.Err == nil && len(g.Changes)+len(g.
 //
 // If all commits of a group are lost, nothing shows which partitions it has read.
 func (g Group) MayCommitLate() bool {
-	return g.Err == nil && g.Subscribed && (len(g.Affected) > 0 || !g.hasCommits)
+	return g.Err == nil && g.Subscribed && (len(g.Affected) > 0 || !g.HasCommits)
 }
 
 // RejoinsInBackground reports whether a member can rejoin while its application still works on old records (KIP-848).
@@ -192,6 +193,7 @@ func (r Repair) Plan(ctx context.Context, except []string) ([]Group, error) {
 		if g.Members, err = r.members(ctx, *g); err != nil {
 			return err
 		}
+		g.HasMembers, g.Reads = len(g.Members) > 0, r.topicsRead(g.Members, nil) // in case its commits cannot be read
 		if err = r.plan(ctx, g); err == nil && len(g.Affected) == 0 {
 			g.Subscribed = g.Subscribed && len(g.Members) == 0 // they stay, so Kafka rejects other commits
 			g.Members = nil
@@ -296,7 +298,7 @@ func (r Repair) plan(ctx context.Context, g *Group) error {
 
 // decide compares a group with the logs, and fills in its fields.
 func (r Repair) decide(g *Group, members []Member, commits Commits) {
-	g.Affected, g.Changes, g.InTransaction, g.hasCommits = Commits{}, nil, false, len(commits) > 0
+	g.Affected, g.Changes, g.InTransaction, g.HasCommits = Commits{}, nil, false, len(commits) > 0
 	g.HasMembers, g.Reads = len(members) > 0, r.topicsRead(members, commits)
 	for _, key := range lo.Union(lo.Keys(commits), lo.Keys(r.pending)) {
 		// Skip the commits of deleted topics. Kafka keeps them if the coordinator was offline during the deletion.

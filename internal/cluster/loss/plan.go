@@ -6,11 +6,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math"
 	"path"
 	"slices"
-
-	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/group"
@@ -147,18 +144,17 @@ func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) {
 // repair moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit
 // has a later leader epoch than these records.
 func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot) group.Repair {
-	deleting := lo.Filter(plan.Replicas, func(r Replica, _ int) bool { return r.From < r.Until })
-	replicas := lo.GroupBy(deleting, func(r Replica) kafka.PartitionID { return r.PartitionID })
-	limit := func(id kafka.PartitionID, epoch int32) int64 {
-		limit := int64(math.MaxInt64)
-		for _, r := range replicas[id] {
-			limit = min(limit, operate.LogEnd{Offset: r.From, Epoch: r.lastEpoch}.Limit(epoch))
+	ends := map[kafka.PartitionID][]operate.LogEnd{}
+	for _, r := range plan.Replicas {
+		if r.From < r.Until {
+			ends[r.PartitionID] = append(ends[r.PartitionID], operate.LogEnd{Offset: r.From, Epoch: r.lastEpoch})
 		}
-		return limit
 	}
 	return group.Repair{
 		Coordinators: group.NewCoordinators(client, s),
-		To:           func(id kafka.PartitionID) (int64, bool) { return limit(id, -1), lo.HasKey(replicas, id) },
-		Limit:        func(key group.Key, commit group.Commit) int64 { return limit(key.PartitionID, commit.LeaderEpoch) },
+		To:           func(id kafka.PartitionID) (int64, bool) { return operate.LowestLimit(ends[id], -1), len(ends[id]) > 0 },
+		Limit: func(key group.Key, commit group.Commit) int64 {
+			return operate.LowestLimit(ends[key.PartitionID], commit.LeaderEpoch)
+		},
 	}
 }

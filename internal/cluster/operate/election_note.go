@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -29,7 +30,8 @@ type Election struct {
 	Orders []Order  `json:"orders,omitempty"`
 	MinISR []MinISR `json:"minIsr,omitempty"`
 
-	// Ends holds the ends of the winners' logs. Elected is set once these replicas have become the leaders.
+	// Ends holds the ends of the winners' logs, in the order of [CompareEnds]. A partition can have one for each of its
+	// elections. Elected is set once the winners have become the leaders.
 	Ends    []LogEnd `json:"ends,omitempty"`
 	Elected bool     `json:"elected,omitempty"`
 	// Checked is set once all groups were compared with Ends. Groups then lists those that could not be rewound.
@@ -62,6 +64,11 @@ type LogEnd struct {
 	Fork *int64 `json:"fork,omitempty"`
 }
 
+// CompareEnds orders ends by partition, and then from the earliest election to the latest.
+func CompareEnds(a, b LogEnd) int {
+	return cmp.Or(a.Compare(b.PartitionID), cmp.Compare(a.Epoch, b.Epoch))
+}
+
 // Contradicts reports whether a commit proves that its group has read other records than the winner has at the same
 // offsets, from an unknown offset on. That happens if the winner was offline for as long as those records had a leader.
 func (e LogEnd) Contradicts(offset int64, epoch int32) bool {
@@ -77,6 +84,15 @@ func (e LogEnd) Limit(epoch int32) int64 {
 		return min(*e.Fork, e.Offset)
 	}
 	return e.Offset
+}
+
+// LowestLimit returns the lowest [LogEnd.Limit] of the ends of one partition.
+func LowestLimit(ends []LogEnd, epoch int32) int64 {
+	limit := int64(math.MaxInt64)
+	for _, end := range ends {
+		limit = min(limit, end.Limit(epoch))
+	}
+	return limit
 }
 
 // LoadElection returns the note, or nil if there is none. It fails if the note is damaged. It omits the topics that

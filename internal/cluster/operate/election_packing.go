@@ -12,8 +12,8 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-// This file shrinks an [Election] that would not fit into a ZooKeeper node. It leaves out what the cluster knows anyway:
-// the names of the topics, most of their IDs, and the offsets that the brokers' own entries have.
+// This file shrinks an [Election] that would not fit into a ZooKeeper node. It leaves out what the cluster knows
+// anyway: the names of the topics, most of their IDs, and the offsets that the brokers' own entries have.
 
 // idPrefix is the number of characters, of six bits each, that identify a topic.
 const idPrefix = 6
@@ -78,8 +78,8 @@ func lastEnds(entries []kafka.ElectedEnd) map[endKey]kafka.EpochEnd {
 func (e *Election) Pack(s *kafka.Snapshot, entries []kafka.ElectedEnd) *Election {
 	orders := lo.GroupBy(e.Orders, func(o Order) string { return o.Topic })
 	minISR := lo.KeyBy(e.MinISR, func(m MinISR) string { return m.Topic })
-	ends := lo.KeyBy(e.Ends, func(end LogEnd) kafka.PartitionID { return end.PartitionID })
-	last, topics := lastEnds(entries), byIDPrefix(s)
+	ends := lo.KeyBy(e.Ends, func(end LogEnd) kafka.PartitionID { return end.PartitionID }) // the latest ones
+	last, topics, packed := lastEnds(entries), byIDPrefix(s), map[LogEnd]bool{}
 
 	p := &PackedTopics{}
 	var ids []byte
@@ -102,9 +102,10 @@ func (e *Election) Pack(s *kafka.Snapshot, entries []kafka.ElectedEnd) *Election
 			if hasEnd && hasEntry && end.Fork == nil && end.LastEpoch <= end.Epoch &&
 				entry == (kafka.EpochEnd{Epoch: end.Epoch, End: end.Offset}) {
 				gap = end.Epoch - end.LastEpoch
-				delete(ends, o.PartitionID)
+				packed[end] = true
 			}
-			partitions, p.Orders, p.EpochGaps = append(partitions, o.Partition), append(p.Orders, o.Replicas), append(p.EpochGaps, gap)
+			partitions = append(partitions, o.Partition)
+			p.Orders, p.EpochGaps = append(p.Orders, o.Replicas), append(p.EpochGaps, gap)
 		}
 		ids, p.MinISR, p.Partitions = append(ids, prefix...), append(p.MinISR, setting), append(p.Partitions, partitions)
 		delete(orders, t.Name)
@@ -116,7 +117,7 @@ func (e *Election) Pack(s *kafka.Snapshot, entries []kafka.ElectedEnd) *Election
 	rest.Packed = p
 	rest.Orders = lo.Filter(e.Orders, func(o Order, _ int) bool { return lo.HasKey(orders, o.Topic) })
 	rest.MinISR = lo.Filter(e.MinISR, func(m MinISR, _ int) bool { return lo.HasKey(minISR, m.Topic) })
-	rest.Ends = lo.Filter(e.Ends, func(end LogEnd, _ int) bool { return lo.HasKey(ends, end.PartitionID) })
+	rest.Ends = lo.Filter(e.Ends, func(end LogEnd, _ int) bool { return !packed[end] })
 	withEnds := lo.KeyBy(rest.Ends, func(end LogEnd) string { return end.Topic })
 	rest.TopicIDs = lo.PickBy(e.TopicIDs, func(topic string, _ uuid.UUID) bool {
 		return lo.HasKey(orders, topic) || lo.HasKey(minISR, topic) || lo.HasKey(withEnds, topic)
@@ -149,11 +150,12 @@ func (e *Election) unpack(s *kafka.Snapshot) {
 			id := kafka.PartitionID{Topic: t.Name, Partition: partition}
 			e.Orders = append(e.Orders, Order{PartitionID: id, Replicas: orders[j]})
 			if entry, found := last[endKey{t.EncodedID(), partition}]; found && gaps[j] >= 0 {
-				e.Ends = append(e.Ends, LogEnd{PartitionID: id, Offset: entry.End, Epoch: entry.Epoch, LastEpoch: entry.Epoch - gaps[j]})
+				end := LogEnd{PartitionID: id, Offset: entry.End, Epoch: entry.Epoch, LastEpoch: entry.Epoch - gaps[j]}
+				e.Ends = append(e.Ends, end)
 			}
 		}
 	}
 	slices.SortFunc(e.MinISR, func(a, b MinISR) int { return cmp.Compare(a.Topic, b.Topic) })
 	slices.SortFunc(e.Orders, func(a, b Order) int { return a.Compare(b.PartitionID) })
-	slices.SortFunc(e.Ends, func(a, b LogEnd) int { return a.Compare(b.PartitionID) })
+	slices.SortFunc(e.Ends, CompareEnds)
 }

@@ -3,7 +3,7 @@ package txn
 import (
 	"context"
 	"errors"
-	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,8 +30,8 @@ const (
 func (o Open) MayBeMistaken() bool { return o.Interrupted && o.Outcome != Committed && o.sharesEpoch }
 
 // Preempt tries to fence the producers as soon as their future coordinators accept requests. Start it before their
-// election, and call stop once they accept writes. awaitLoaded returns when each coordinator has answered. If it rejects
-// writes until then, Kafka before 4.0 has already fenced the producers in memory.
+// election, and call stop once they accept writes. awaitLoaded returns when each coordinator has answered. If it
+// rejects writes until then, Kafka before 4.0 has already fenced the producers in memory.
 func (s Search) Preempt(ctx context.Context, producers []Producer) (awaitLoaded, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -67,20 +67,13 @@ func (s Search) Preempt(ctx context.Context, producers []Producer) (awaitLoaded,
 	}
 }
 
-// FindMistaken returns the transactions for which [Open.MayBeMistaken] is true, and that their producers have committed
-// before they were fenced.
-func (s Search) FindMistaken(ctx context.Context, open []Open) (committed []Published, err error) {
-	for _, o := range open {
-		if !o.MayBeMistaken() {
-			continue
-		}
-		marker, commits, err := s.findMarker(ctx, o.Transaction)
-		if err != nil {
-			return nil, fmt.Errorf("read the transaction at offset %d of %s: %w", o.FirstOffset, o.PartitionID, err)
-		}
-		if commits {
-			committed = append(committed, Published{Transaction: o.Transaction, MarkerOffset: marker.Value})
-		}
-	}
-	return committed, nil
+// FindMistaken returns those of the given transactions that were undecided when their coordinators lost records, and
+// that their producers have committed since, with an epoch that later transactions share.
+func (s Search) FindMistaken(ctx context.Context, watched []Transaction) ([]Published, error) {
+	mistaken, _, err := s.findCommitted(ctx, watched, func(h *history, t Transaction) bool {
+		return !h.lostNothing && h.outcome(t) == Committed && slices.ContainsFunc(h.identify(t), func(a *attempt) bool {
+			return a.ongoingAtLoss && !a.ownsEpoch
+		})
+	})
+	return mistaken, err
 }

@@ -71,6 +71,13 @@ func (s Search) OpenAtEndOf(ctx context.Context, id kafka.PartitionID, epoch int
 func (s Search) FindPublished(
 	ctx context.Context, watched []Transaction,
 ) (published []Published, open []Transaction, err error) {
+	return s.findCommitted(ctx, watched, func(h *history, t Transaction) bool { return h.outcome(t) != Committed })
+}
+
+// findCommitted is like [Search.FindPublished], for any judgment of the transactions that have a commit marker.
+func (s Search) findCommitted(
+	ctx context.Context, watched []Transaction, isWrong func(*history, Transaction) bool,
+) (published []Published, open []Transaction, err error) {
 	for _, t := range watched {
 		if s.Source(t.PartitionID) == kafka.None {
 			open = append(open, t)
@@ -102,7 +109,7 @@ func (s Search) FindPublished(
 		if err := s.readBeginning(ctx, ledger.producers[p.ProducerID], &p.Transaction); err != nil {
 			return nil, nil, err
 		}
-		if ledger.Outcome(p.Transaction) != Committed {
+		if isWrong(ledger.producers[p.ProducerID], p.Transaction) {
 			wrongly = append(wrongly, p)
 		}
 	}

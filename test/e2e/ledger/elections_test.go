@@ -84,7 +84,8 @@ func startElectingLedger(t *testing.T, mode versions.Mode) *electingLedger {
 		l.applications = append(l.applications, newApplication(client, steady, 0),
 			newApplication(client, every10ms, 0), newApplication(client, every100ms, 1))
 	}
-	l.applications = append(l.applications, newApplication("java", reader, 0), newApplication(untunedLibrdkafka, reader, 1))
+	l.applications = append(l.applications,
+		newApplication("java", reader, 0), newApplication(untunedLibrdkafka, reader, 1))
 
 	l.Fixture = framework.StartMinimal(t, spec)
 	l.Connection = []string{"--bootstrap-server", l.Cluster.Node(west[0]).Addr()}
