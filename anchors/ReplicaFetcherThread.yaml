@@ -6,6 +6,8 @@ import:
 anchors:
 - hunk: tombstones
   before: "// Append the leader's messages to the log"
+- hunk: start-over
+  after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
 - hunk: divergence
   before: "override def doWork("
   older:

@@ -23,6 +23,8 @@ anchors:
 - hunk: set-aside/declare
   before: "def startup("
   older: [{releases: "<4.1", from: logDirs.asScala, to: logDirs}]
+- hunk: set-aside/schedule
+  after: 'scheduler.schedule("isr-expiration"'
 - hunk: set-aside
   before: "if (partitionsToDelete.nonEmpty)"
 - hunk: lease-commit

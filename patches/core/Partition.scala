@@ -101,27 +101,12 @@ UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.ma
 // region start-over: empties a compacted log, and keeps its old segments until it has been copied again
 val observerOldCopy = new ObserverOldCopy
 
-private def startOver(epoch: Int, end: Long): Unit = observerOldCopy.synchronized {
-  observerOldCopy.keep(localLogOrException.dir, epoch, end, getLeaderEpoch)
+private def startOver(end: Long): Unit = observerOldCopy.synchronized {
+  observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch)
   truncateFullyAndStartAt(0, isFuture = false)
 }
 
-def deleteOldCopy(): Unit = log.foreach { log =>
-  observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, new ObserverOldCopy.Log {
-    override def endOffset: Long = log.logEndOffset
-    override def hasRecordOf(epoch: Int, offset: Long): Boolean = {
-      val end = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, false)
-      end.leaderEpoch == epoch && logHasRecords(log, offset, end.endOffset)
-    }
-  })
-}
-
-private def logHasRecords(log: UnifiedLog, from: Long, until: Long): Boolean = {
-  val first = from.max(log.logStartOffset)
-  def isOffloaded = log.remoteLogEnabled() && first < log.localLogStartOffset()
-  def batches = log.read(first, 1, FetchIsolation.LOG_END, true).records.batches.iterator.asScala
-  first < until && (isOffloaded || batches.exists(_.baseOffset < until))
-}
+def deleteOldCopy(): Unit = log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch))
 
 // endregion
 
@@ -130,12 +115,11 @@ private val observerTombstones = new ObserverTombstones
 
 def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long): Boolean = {
   val log = localLogOrException
-  observerOldCopy.leaderHighWatermark = highWatermark
   val mayHaveMissed = log.config.compact && isObserver(localBrokerId) && observerTombstones.mayHaveMissed(
     log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds())
   if (mayHaveMissed) {
     warn("This observer was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
-    startOver(if (log.latestEpoch.isEmpty) 0 else log.latestEpoch.get, fetchOffset)
+    startOver(fetchOffset)
     observerTombstones.onEmptied(log.dir)
   }
   mayHaveMissed

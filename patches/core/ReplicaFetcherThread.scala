@@ -9,6 +9,10 @@ if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWa
 
 // endregion
 
+// region start-over: the old copy of a log is no longer needed once the new one has caught up
+partition.observerOldCopy.onAppended(partition.getLeaderEpoch, log.logEndOffset, partitionData.highWatermark)
+// endregion
+
 // region divergence: asks the leader where a guarded log diverges, before the fetcher takes its lock
 private var divergenceOffsets = Map.empty[TopicPartition, Long]
 

@@ -19,7 +19,7 @@ private def renewCaughtUpObservers(): Unit = onlinePartitionsIterator.foreach { 
 scheduler.schedule("observer-caught-up", () => renewCaughtUpObservers(), 2000L, 2000L)
 // endregion
 
-// region start-over: the old copy of a log is no longer needed once the new one has its records
+// region start-over: deleting an old copy can take long, so the fetchers leave it to this task
 scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach(p => scala.util.Try(p.deleteOldCopy())),
   2000L, 2000L)
 // endregion
@@ -28,13 +28,19 @@ scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach(p
 private def mayHaveLastCopy(dir: File): Boolean =
   new File(dir, "observer-refusal").exists || scala.util.Try(ObserverOldCopy.existsIn(dir)).getOrElse(false)
 
+private def setAsideDirs: Iterable[File] = config.logDirs.asScala.map(new File(_).getAbsoluteFile)
+  .filterNot(dir => logDirFailureChannel.hasOfflineLogDir(dir.getPath))
+  .flatMap(dir => Option(dir.listFiles).toList.flatten)
+  .filter(dir => dir.getName.endsWith("-stray") && mayHaveLastCopy(dir))
+
+/** Kafka loads such a directory at startup, and deletes the segments below the start of the partition's present log. */
+private def protectSetAside(): Unit = setAsideDirs.filter(new File(_, "observer-refusal").exists).foreach { dir =>
+  scala.util.Try(if (!ObserverOldCopy.existsIn(dir)) new ObserverOldCopy().keep(dir, 0, 0))
+}
+
 /** The values of observer.state.old-copy.TOPIC-PARTITION: directories with records that the leader may lack. */
 private def oldCopies: Map[String, String] = {
-  val logDirs = config.logDirs.asScala.map(new File(_).getAbsoluteFile)
-  val setAside = logDirs.filterNot(dir => logDirFailureChannel.hasOfflineLogDir(dir.getPath))
-    .flatMap(dir => Option(dir.listFiles).toList.flatten)
-    .filter(dir => dir.getName.endsWith("-stray") && mayHaveLastCopy(dir))
-    .map(dir => dir.getName.take(dir.getName.lastIndexOf('.')) -> dir.getPath)
+  val setAside = setAsideDirs.map(dir => dir.getName.take(dir.getName.lastIndexOf('.')) -> dir.getPath)
   val unconfirmed = onlinePartitionsIterator
     .flatMap(partition => Option(partition.observerOldCopy.unconfirmed).map(partition.topicPartition.toString -> _))
   setAside.toMap ++ unconfirmed
@@ -42,15 +48,15 @@ private def oldCopies: Map[String, String] = {
 
 // endregion
 
+// region set-aside/schedule: Kafka itself sets a replica aside if it was removed while the broker was offline
+scheduler.schedule("observer-set-aside", () => protectSetAside(), 2000L, 2000L)
+// endregion
+
 // region set-aside: a reassignment that was under way must not delete records that the leader may lack
 partitionsToDelete.filter(tp => metadataCache.contains(tp.topic)).foreach { tp =>
   val log = logManager.getLog(tp)
-  if (!log.isEmpty && mayHaveLastCopy(log.get.dir)) {
-    // Kafka loads such a directory at startup, and deletes the segments below the start of the partition's present log.
-    scala.util.Try(new ObserverOldCopy().keep(log.get.dir, 0, 0, 0))
-    // The last argument makes Kafka rename the directory to *-stray, and keep it.
-    logManager.asyncDelete(tp, false, true, true)
-  }
+  // The last argument makes Kafka rename the directory to *-stray, and keep it.
+  if (!log.isEmpty && mayHaveLastCopy(log.get.dir)) logManager.asyncDelete(tp, false, true, true)
 }
 // endregion
 

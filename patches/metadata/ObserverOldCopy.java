@@ -16,20 +16,14 @@ import java.util.regex.Pattern;
  * the only other copy, and can lose it meanwhile. The segments are hard links in a subdirectory, which Kafka ignores.
  */
 public final class ObserverOldCopy {
-    /** The log that replaces the old copy. */
-    public interface Log {
-        long endOffset();
-        /** Whether the log has a record of this leader epoch, at or after this offset. */
-        boolean hasRecordOf(int epoch, long offset);
-    }
-
-    /** The numbers are the arguments of {@link #keep}, and a random one. */
-    private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,9})-(\\d{1,18})-(\\d{1,9})-\\d+");
+    /** The numbers are the last two arguments of {@link #keep}, and a random one. */
+    private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,18})-(\\d{1,9})-\\d+");
 
     /** False once the directory is known to have no old copy. */
-    private boolean mayExist = true;
-    /** The high watermark in the last fetch response since the log has started over. */
-    public volatile long leaderHighWatermark = Long.MAX_VALUE;
+    private volatile boolean mayExist = true;
+    /** The first leader epoch in which the new log has caught up, and its latest end at such a moment. */
+    private int caughtUpIn = -1;
+    private long caughtUpAt;
     /** The path of an old copy whose records the present leader may lack, or null. */
     public volatile String unconfirmed;
 
@@ -37,25 +31,27 @@ public final class ObserverOldCopy {
         return Arrays.stream(list(dir)).anyMatch(name -> NAME.matcher(name).matches());
     }
 
-    /**
-     * Call before emptying the log. Its valid records have at most the given epoch, and end at the given offset. The
-     * leader of leaderEpoch has all of them.
-     */
-    public synchronized void keep(File dir, int epoch, long end, int leaderEpoch) throws IOException {
+    /** Call before emptying the log. The leader of the given epoch has all records that are valid, up to "end". */
+    public synchronized void keep(File dir, long end, int leaderEpoch) throws IOException {
         mayExist = true;
-        leaderHighWatermark = Long.MAX_VALUE;
-        Path copy = Files.createTempDirectory(dir.toPath(), "observer-old-copy-" + epoch + "-" + end + "-" + leaderEpoch + "-");
+        caughtUpIn = -1;
+        Path copy = Files.createTempDirectory(dir.toPath(), "observer-old-copy-" + end + "-" + leaderEpoch + "-");
         for (String segment : list(dir)) {
             if (segment.endsWith(".log")) Files.createLink(copy.resolve(segment), dir.toPath().resolve(segment));
         }
     }
 
-    /**
-     * Call periodically. The new log must have caught up, because the newer values of the old keys can lie anywhere in
-     * it. A later leader may have lost the old records, so the new log then also needs the last of them, or a later one
-     * of its epoch.
-     */
-    public synchronized void deleteIfReplaced(File dir, int leaderEpoch, Log log) throws IOException {
+    /** The newer values of the old keys can lie anywhere in the leader's log, so only a complete copy replaces them. */
+    public void onAppended(int leaderEpoch, long logEnd, long leaderHighWatermark) {
+        if (!mayExist || logEnd < leaderHighWatermark) return;
+        synchronized (this) {
+            if (caughtUpIn < 0) caughtUpIn = leaderEpoch;
+            if (caughtUpIn == leaderEpoch) caughtUpAt = logEnd;
+        }
+    }
+
+    /** Call periodically. Any later leader may have lost records, so only an operator deletes the copy after a change. */
+    public synchronized void deleteIfReplaced(File dir, int leaderEpoch) throws IOException {
         if (!mayExist) return;
         boolean found = false;
         String doubtful = null;
@@ -63,12 +59,10 @@ public final class ObserverOldCopy {
             Matcher copy = NAME.matcher(name);
             if (!copy.matches()) continue;
             found = true;
-            long oldEnd = Long.parseLong(copy.group(2));
-            boolean hasSameLeader = leaderEpoch == Integer.parseInt(copy.group(3));
-            boolean isReplaced = log.endOffset() >= Math.max(oldEnd, leaderHighWatermark) &&
-                (hasSameLeader || log.hasRecordOf(Integer.parseInt(copy.group(1)), oldEnd - 1));
-            if (oldEnd == 0 || isReplaced) Utils.delete(new File(dir, name));
-            else if (!hasSameLeader) doubtful = new File(dir, name).getPath();
+            long oldEnd = Long.parseLong(copy.group(1));
+            int keptIn = Integer.parseInt(copy.group(2));
+            if (oldEnd == 0 || caughtUpIn == keptIn && caughtUpAt >= oldEnd) Utils.delete(new File(dir, name));
+            else if (leaderEpoch != keptIn) doubtful = new File(dir, name).getPath();
         }
         mayExist = found;
         unconfirmed = doubtful;

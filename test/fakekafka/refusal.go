@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/samber/lo"
@@ -34,11 +35,11 @@ func (c *Cluster) mayFollow(p *partition, broker int32) bool {
 	}
 
 	fork := divergenceOffset(l, leader)
-	_, leaderEnd := leader.epochEnd(l.latestEpoch())
+	sharedEpoch, leaderEnd := leader.epochEnd(l.latestEpoch())
 	hasCommitted := func(from int64) bool {
 		return max(from, l.start) < l.committed && len(l.from(from)) > 0 && l.from(from)[0].base < l.committed
 	}
-	electedEnd := c.viewOf(broker).electedEnd(p, l, leaderEnd, fork)
+	electedEnd := c.viewOf(broker).electedEnd(p, l, sharedEpoch, leaderEnd, fork)
 	isGivenUp := electedEnd != math.MaxInt64 || c.viewOf(broker).isAccepted(p, broker)
 	hasOthers := len(leader.from(fork)) > 0 && leader.from(fork)[0].base < leaderEnd
 	isLoss := l.refusal != nil || hasCommitted(leaderEnd) || hasCommitted(fork) && hasOthers
@@ -74,20 +75,22 @@ func (c *Cluster) isAccepted(p *partition, broker int32) bool {
 }
 
 // electedEnd returns the end of an elected log for which l has to give up its last records, or math.MaxInt64.
-func (c *Cluster) electedEnd(p *partition, l *log, leaderEnd, fork int64) int64 {
+func (c *Cluster) electedEnd(p *partition, l *log, sharedEpoch int32, leaderEnd, fork int64) int64 {
 	lowest := int64(math.MaxInt64)
 	for _, ofTopic := range c.decisions("elected") {
 		entries, found := strings.CutPrefix(ofTopic, base64.RawURLEncoding.EncodeToString(p.topic.id[:])+"/")
 		for entry := range strings.SplitSeq(entries, "/") {
 			var index, epoch, winner int32
 			var end int64
+			entry, suffix, _ := strings.Cut(entry, "@")
+			lastEpoch, _ := strconv.Atoi(suffix)
 			fields, _ := fmt.Sscanf(entry, "%d:%d:%d:%d", &index, &epoch, &end, &winner)
 			hasTakenPlace := fields == 3 || fields == 4 && winner == p.Leader && leaderEnd <= end && p.LeaderEpoch <= epoch+2
 			if !found || !hasTakenPlace || index != p.index || l.latestEpoch() > epoch {
 				continue
 			}
 
-			isIntact := leaderEnd == end || l.refusal != nil && fork == l.end
+			isIntact := leaderEnd == end && int(sharedEpoch) >= lastEpoch || l.refusal != nil && fork == l.end
 			if isIntact && (l.refusal == nil || l.refusal.fork >= end || l.refusal.leaderEpoch <= epoch) {
 				lowest = min(lowest, end)
 			}

@@ -110,7 +110,7 @@ var mutants = map[build][]mutant{
 		},
 		{
 			hook: "start-over",
-			test: "TombstonesTest#theOldCopyStaysUntilTheNewOneHasItsRecords(int,long,boolean)",
+			test: "TombstonesTest#theOldCopyStaysUntilTheNewerValuesHaveArrived",
 			from: "truncateFullyAndStartAt(0,",
 			to:   "truncateTo(0,",
 		},

@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -32,6 +34,7 @@ func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 	for _, t := range s.Topics {
 		topics[t.EncodedID()] = t.Name
 	}
+	latest := lo.KeyBy(note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
 	stored := s.Observers.ElectedEnds()
 	for _, end := range stored {
 		id := kafka.PartitionID{Topic: topics[end.TopicID], Partition: end.Partition}
@@ -41,7 +44,7 @@ func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 				continue
 			}
 			if p.Leader == end.Winner.Value && p.LeaderEpoch <= end.Epoch+epochsOfAnElection {
-				end.Winner = kafka.Value[int32]{}
+				end.Winner, end.LastEpoch = kafka.Value[int32]{}, latest[id].LastEpoch
 			}
 		}
 		key := partitionKey{end.TopicID, end.Partition}
@@ -92,7 +95,7 @@ func (ends electedEnds) add(s *kafka.Snapshot, e triage.Election) {
 func (ends electedEnds) confirm(s *kafka.Snapshot, end operate.LogEnd) {
 	if t := s.Topic(end.Topic); t != nil {
 		own, _ := ends.entry(t, end.Partition, end.Epoch)
-		own.End, own.Winner = max(own.End, end.Offset), kafka.Value[int32]{}
+		own.End, own.Winner, own.LastEpoch = max(own.End, end.Offset), kafka.Value[int32]{}, end.LastEpoch
 	}
 }
 

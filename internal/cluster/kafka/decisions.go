@@ -21,7 +21,7 @@ const (
 	AcceptedNote = "accepted"
 )
 
-var electedEntry = regexp.MustCompile(`^(\d{1,10}):(\d{1,10}):(\d{1,18})(?::(\d{1,10}))?$`)
+var electedEntry = regexp.MustCompile(`^(\d{1,10}):(\d{1,10}):(\d{1,18})(?::(\d{1,10})|@(\d{1,10}))?$`)
 
 // ElectedEnd is the end of an elected log. It lets a replica whose last leader epoch is at most Epoch follow a leader
 // that has all of that log.
@@ -33,6 +33,9 @@ type ElectedEnd struct {
 	// Winner is set until the election is known to have taken place. The entry then applies only if that broker leads
 	// right after Epoch.
 	Winner Value[int32]
+	// LastEpoch is that of the elected log's last record, and tells it from a stale log of the same length. It is stored
+	// only without Winner, and if it is positive.
+	LastEpoch int32
 }
 
 // ElectedEnds returns the stored entries. Like the brokers, it ignores malformed ones.
@@ -60,7 +63,9 @@ func parseElectedEnd(topicID, entry string) (ElectedEnd, bool) {
 	epoch, epochErr := strconv.ParseInt(fields[2], 10, 32)
 	end, endErr := strconv.ParseInt(fields[3], 10, 64)
 	winner, winnerErr := strconv.ParseInt(fields[4], 10, 32)
+	lastEpoch, _ := strconv.ParseInt(fields[5], 10, 32)
 	return ElectedEnd{
+		LastEpoch: int32(lastEpoch),
 		TopicID:   topicID,
 		Partition: int32(partition),
 		EpochEnd:  EpochEnd{Epoch: int32(epoch), End: end},
@@ -88,6 +93,8 @@ func (o *Observers) ElectedUpdates(ends []ElectedEnd) ConfigUpdates {
 				text = fmt.Appendf(text, "/%d:%d:%d", e.Partition, e.Epoch, e.End)
 				if e.Winner.Known {
 					text = fmt.Appendf(text, ":%d", e.Winner.Value)
+				} else if e.LastEpoch > 0 {
+					text = fmt.Appendf(text, "@%d", e.LastEpoch)
 				}
 			}
 			groups = append(groups, string(text))

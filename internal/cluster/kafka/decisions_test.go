@@ -21,6 +21,8 @@ func TestElectedEndsSurviveTheirEncoding(t *testing.T) {
 				end.EpochEnd = kafka.EpochEnd{Epoch: r.Int32(), End: r.Int64N(1e18)}
 				if r.IntN(2) == 0 {
 					end.Winner = kafka.Known(r.Int32())
+				} else {
+					end.LastEpoch = r.Int32()
 				}
 				ends = append(ends, end)
 			}

@@ -20,21 +20,28 @@ import java.util.regex.Pattern;
  * <li>observer.note.accepted.N lists BROKER:TOPIC_ID:PARTITION:LEADER_EPOCH. That replica may follow the leader of that
  * epoch. A leader cannot lose records within its epoch, so the entry does not cover a later loss.
  * <li>observer.note.elected.N lists TOPIC_ID/ELECTION/ELECTION..., where each {@link Election} is
- * PARTITION:LEADER_EPOCH:END. Until the election is known to have taken place, it also ends in :BROKER, and applies
- * only while that broker leads right after LEADER_EPOCH.
+ * PARTITION:LEADER_EPOCH:END@LAST_EPOCH. Until the election is known to have taken place, it has :BROKER instead of
+ * the last part, and applies only while that broker leads right after LEADER_EPOCH.
  * </ul>
  */
 final class ObserverReleases {
-    /** An election after the given leader epoch, of a log that had the given end offset. */
+    /** An election after the given leader epoch, of a log that had the given end offset and last epoch. */
     static final class Election {
         final long epoch;
         final long end;
         private final String winner;
+        private final long lastEpoch;
 
         private Election(Matcher entry) {
             epoch = Long.parseLong(entry.group(2));
             end = Long.parseLong(entry.group(3));
             winner = entry.group(4);
+            lastEpoch = entry.group(5) == null ? -1 : Long.parseLong(entry.group(5));
+        }
+
+        /** Whether a leader's answer to OffsetsForLeaderEpoch describes the end of the elected log. */
+        boolean endsAt(int answerEpoch, long answerEnd) {
+            return answerEnd == end && answerEpoch >= lastEpoch;
         }
 
         /**
@@ -46,7 +53,7 @@ final class ObserverReleases {
         }
     }
 
-    private static final Pattern ELECTION = Pattern.compile("(\\d{1,10}):(\\d{1,10}):(\\d{1,18})(:\\d+)?");
+    private static final Pattern ELECTION = Pattern.compile("(\\d{1,10}):(\\d{1,10}):(\\d{1,18})(?:(:\\d+)|@(\\d{1,10}))?");
     private static ObserverReleases current;
 
     private final ObserverConfig config = ObserverConfig.current;

@@ -41,7 +41,7 @@ public final class ObserverTruncationGuard {
         boolean isCleanable(long offset);
         boolean allowsUncleanElections();
         /** Starts over; see {@link ObserverOldCopy#keep}. */
-        void empty(int epoch, long end);
+        void empty(long end);
     }
 
     /** The broker that the replica follows. */
@@ -136,7 +136,7 @@ public final class ObserverTruncationGuard {
         // Old message formats have no epochs. If such a log were kept, the leader's records would be appended to it.
         boolean isGuarded = ObserverConfig.hasList() && !log.allowsUncleanElections() && log.lastEpoch() >= 0;
         if (isStopped() || isGuarded) {
-            long electedEnd = electedEnd(leader.id(), leaderEpoch, leaderEnd, from);
+            long electedEnd = electedEnd(leader, answer.leaderEpoch(), leaderEnd, from);
             boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
             if (isAccepted || electedEnd != Long.MAX_VALUE) givenUpIn = leaderEpoch;
 
@@ -152,8 +152,7 @@ public final class ObserverTruncationGuard {
             // Compaction can also hide a fork from the leader. And this log's cleaner may have removed older values in
             // favor of the records that are deleted now, which only a new copy brings back.
             boolean mayHideFork = log.isCompacted() && fork() < from && leaderEnd < electedEnd;
-            if (mayHideFork || log.isCleanable(from) && log.hasRecords(from, committed))
-                log.empty(answer.leaderEpoch() >= 0 ? answer.leaderEpoch() : log.lastEpoch(), from);
+            if (mayHideFork || log.isCleanable(from) && log.hasRecords(from, committed)) log.empty(from);
             resume();
         }
         if (from < committed) setCommitted(from);
@@ -174,10 +173,11 @@ public final class ObserverTruncationGuard {
      * Long.MAX_VALUE. An election does not apply if the leader's old records end elsewhere than the elected log, and it
      * does not end a refusal that such a loss has caused.
      */
-    private long electedEnd(int leaderId, int leaderEpoch, long leaderEnd, long from) {
+    private long electedEnd(Leader leader, int sharedEpoch, long leaderEnd, long from) {
         return ObserverReleases.current().electionsOf(log.partition()).stream()
-            .filter(election -> log.lastEpoch() <= election.epoch && election.hasTakenPlace(leaderId, leaderEpoch, leaderEnd))
-            .filter(election -> leaderEnd == election.end || isStopped() && from == log.endOffset())
+            .filter(election -> log.lastEpoch() <= election.epoch)
+            .filter(election -> election.hasTakenPlace(leader.id(), leader.epoch(), leaderEnd))
+            .filter(election -> election.endsAt(sharedEpoch, leaderEnd) || isStopped() && from == log.endOffset())
             .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
             .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);
     }

@@ -55,34 +55,20 @@ public class TombstonesTest extends PartitionFixture {
         assertEquals(21, logEnd(), "the new copy is not interrupted");
     }
 
-    /** The old log ends at offset 12, in epoch 4. A leader that has lost it writes a later epoch at its offsets. */
+    /** The new log catches up in the first of these leader epochs. The replica is in the second when it checks. */
     @ParameterizedTest
-    @CsvSource({"4, 5, true", "4, 11, false", "3, 20, true", "5, 20, true", "5, 5, true"})
-    public void theOldCopyStaysUntilTheNewOneHasItsRecords(int epoch, long offset, boolean stays) {
+    @CsvSource({"4, 4, false", "4, 5, false", "5, 5, true"})
+    public void onlyTheSameLeaderReplacesTheOldCopy(int caughtUpIn, int leaderEpoch, boolean stays) {
         receive(0, 11, 12);
         long size = partition().localLogOrException().size();
         receive(RETENTION_MS + 1, 20, 100);
-        partition().deleteOldCopy();
-        assertEquals(size, oldCopyBytes());
+        restart(caughtUpIn);
+        receiveInEpoch(4, 99, 100);
+        follow(leaderEpoch, 102);
+        receiveInEpoch(leaderEpoch, 100, 101);
 
-        restart(5);
-        receiveInEpoch(epoch, offset, 51);
-        receiveInEpoch(5, 50, 51);
         partition().deleteOldCopy();
         assertEquals(stays ? size : 0, oldCopyBytes());
-    }
-
-    /** The new log has offset 5 of epoch 4, and then a gap, in which the old offsets 6 to 11 may have been lost. */
-    @ParameterizedTest
-    @CsvSource({"4, false", "5, true"})
-    public void aGapReplacesTheOldCopyOnlyUnderTheSameLeader(int leaderEpoch, boolean stays) {
-        receive(0, 11, 12);
-        receive(RETENTION_MS + 1, 20, 100);
-        restart(leaderEpoch);
-        receiveInEpoch(4, 5, 51);
-        receiveInEpoch(leaderEpoch, 50, 51);
-        partition().deleteOldCopy();
-        assertEquals(stays, oldCopyBytes() > 0);
         withReplicaManager(replicas ->
             assertEquals(stays, describe("observer.state").containsKey("old-copy." + topicPartition())));
     }

@@ -295,6 +295,9 @@ public class TruncationTest extends PartitionFixture {
         false | ID/0:3:10                  | 1 | 0  | -1
         # a stale leader with a longer log has replaced the winner
         false | ID/0:3:11                  | 1 | 30 | -1
+        # or one with a log of the same length
+        false | ID/0:3:11@3                | 1 | 11 | -1
+        false | ID/0:3:11@1                | 1 | 11 | 10
         # the records are newer than the election
         false | ID/0:2:10                  | 1 | 10 | -1
         false | AAAAAAAAAAAAAAAAAAAAAA/0:3:10 | 1 | 10 | -1
@@ -335,6 +338,7 @@ public class TruncationTest extends PartitionFixture {
         if (stops) diverge(1, 10);
         String directory = removeReplica(topicRemains);
         assertTrue(directory.endsWith(isKept ? "-stray" : "-delete"), directory);
+        withReplicaManager(replicas -> Reflect.call(replicas, "protectSetAside"));
         assertEquals(isKept, ObserverOldCopy.existsIn(log.dir()));
         withReplicaManager(replicas ->
             assertEquals(isKept, describe("observer.state").getOrDefault("old-copy." + topicPartition(), "").endsWith(directory)));
