@@ -8,6 +8,7 @@ import (
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
@@ -224,6 +225,68 @@ func TestACoordinatorWaitsUntilTheAbortMarkerIsWritten(t *testing.T) {
 				runElect(c, exit.Done, "--fenced")
 
 				require.NotContains(c.T, visible(c, "orders", 0), "aborted")
+			})
+		})
+	}
+}
+
+func TestAWithheldCoordinatorGetsItsLeaderBackWithTheBrokers(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+		readLostRecords(c)
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "transfers"})
+		c.Resume(4)
+		require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "aborted"}))
+		c.PauseTopics(4, "orders")
+		require.NoError(c.T, producer.Abort())
+		c.Stop(1, 2, 3)
+		c.Resume(4)
+
+		runElect(c, exit.Failed, "--fenced")
+		require.Equal(c.T, kafka.None, c.Partition(fakekafka.TransactionsTopic, 0).Leader)
+
+		c.Start(1, 2, 3)
+		require.NotEqual(c.T, kafka.None, c.Partition(fakekafka.TransactionsTopic, 0).Leader)
+	})
+}
+
+func TestElectFencesAProducerWhoseRecordsAreAllLost(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+		producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "transfers"})
+		c.PauseTopics(4, "orders")
+		require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "debit"}))
+		c.Kill(1, 2, 3)
+		c.Resume(4)
+
+		require.Equal(c.T, []string{"transfers"}, runElect(c, exit.Done, "--fenced").Fenced)
+	})
+}
+
+func TestElectWithholdsTheTopicsOfAGroupThatItCannotExamineOrRewind(t *testing.T) {
+	for name, fault := range map[string]func(*ctltest.Incident){
+		"its commits cannot be read": func(c *ctltest.Incident) {
+			c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
+				if fetch, isFetch := req.(*kmsg.OffsetFetchRequest); isFetch && fetch.Groups[0].Group == "billing" {
+					return kerr.GroupAuthorizationFailed
+				}
+				return nil
+			})
+		},
+		"its coordinator rejects writes": func(c *ctltest.Incident) {
+			c.Freeze(fakekafka.OffsetsTopic)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+				readLostRecords(c)
+				c.Kill(1, 2, 3)
+				c.Resume(4)
+				fault(c)
+
+				runElect(c, exit.Failed, "--fenced")
+
+				require.Equal(c.T, kafka.None, c.Partition("orders", 0).Leader)
 			})
 		})
 	}

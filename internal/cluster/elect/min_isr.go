@@ -26,7 +26,6 @@ func (plan *Plan) lowerMinISR(selection operate.Selector) {
 	elected := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
 	lowering := operate.Lowering{}
 	plan.tooFew = map[string]bool{}
-	// Lowering the setting clears the ELR of the whole topic, so that its intact brokers are not elected when they return.
 	wouldStrand := map[string]string{}
 	for p := range health.Partitions(plan.s) {
 		isObserver := func(id int32) bool { return p.Lists(id) || slices.Contains(plan.note.Unlisted, id) }
@@ -43,7 +42,7 @@ func (plan *Plan) lowerMinISR(selection operate.Selector) {
 			if p.Topic.Name == txn.StateTopic && !p.HasLeader() && p.MinISR() > 1 {
 				lowering.Add(p.Topic, 1)
 			}
-		case !p.HasLeader() && len(p.ELR)+len(p.LastLeader) > 0:
+		case needsELR(p):
 			wouldStrand[p.Topic.Name] = fmt.Sprintf("%s would then stay without a leader when its brokers return; "+
 				"elect it too, or start them", p.Name())
 		}
@@ -51,6 +50,10 @@ func (plan *Plan) lowerMinISR(selection operate.Selector) {
 	plan.MinISR = lowering.Sorted()
 	plan.keepMinISR(wouldStrand)
 }
+
+// needsELR reports whether lowering the topic's setting would strand a partition. That clears the eligible leader
+// replicas of the whole topic, so that its intact brokers are not elected when they return.
+func needsELR(p health.Partition) bool { return !p.HasLeader() && len(p.ELR)+len(p.LastLeader) > 0 }
 
 // Validate asks the cluster whether it would accept the lower settings, and leaves out those that it rejects, for
 // example because of an AlterConfigPolicy.

@@ -19,6 +19,9 @@ import (
 // previewTimeout limits the reading of the group coordinators' logs for a plan, because writes are failing meanwhile.
 const previewTimeout = 5 * time.Second
 
+// shareStateTopic has the positions of share groups (KIP-932).
+const shareStateTopic = "__share_group_state"
+
 // preview is what a plan knows about the applications.
 type preview struct {
 	groups []group.Group
@@ -106,6 +109,9 @@ func (plan *Plan) applicationRisks() (risks []string) {
 			"skips all existing records: %s.", groupsWhere(func(g group.Group) bool { return g.Subscribed && !g.HasCommits }))
 	}
 	add("These groups are neither awaited nor rewound, and can skip new records: %s.", plan.SkipGroups)
+	if plan.s.Topic(shareStateTopic) != nil {
+		risks = append(risks, "Share groups are not rewound, and can skip new records.")
+	}
 	if plan.preview.groupsErr != nil {
 		risks = append(risks, fmt.Sprintf("The groups could not be listed in advance: %s. Stop the consumers that call "+
 			"assign(), or they can skip new records.", kafka.Reason(plan.preview.groupsErr, "READ on "+group.OffsetsTopic)))

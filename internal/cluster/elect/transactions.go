@@ -8,6 +8,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
@@ -100,16 +101,10 @@ func (r *run) repairTransactions(ctx context.Context) error {
 		return err
 	}
 
-	// A producer's next commit would publish the aborted records that have no marker yet, so its coordinator waits.
-	mustWait := map[kafka.PartitionID]bool{}
-	for _, o := range left {
-		if o.MustAbort() && o.TransactionalID != "" {
-			mustWait[r.now.Topic(txn.StateTopic).PartitionFor(o.TransactionalID)] = true
-		}
-	}
+	mustWait := r.coordinatorsToWithhold(left)
 	urgent := lo.Filter(found.Pending, func(p txn.Producer, _ int) bool {
 		mayCommit := func(o txn.Open) bool { return o.ProducerID == p.ProducerID && o.MayBeMistaken() && !o.Hanging }
-		return !mustWait[p.PartitionID] && slices.ContainsFunc(open, mayCommit)
+		return !mustWait[p.PartitionID] && !r.withheld[p.Topic] && slices.ContainsFunc(open, mayCommit)
 	})
 	if err := r.electTransactionCoordinators(ctx, search, mustWait, urgent); err != nil {
 		return err
@@ -120,6 +115,24 @@ func (r *run) repairTransactions(ctx context.Context) error {
 		patience = 2 * time.Second
 	}
 	return r.fence(ctx, found, patience)
+}
+
+// coordinatorsToWithhold returns the partitions whose producers have aborted records without a marker, which their next
+// commit would publish. It withholds their whole topic if lowering its min.insync.replicas would strand them.
+func (r *run) coordinatorsToWithhold(hanging []txn.Open) map[kafka.PartitionID]bool {
+	mustWait := map[kafka.PartitionID]bool{}
+	wouldStrand := false
+	for _, o := range hanging {
+		if o.MustAbort() && o.TransactionalID != "" {
+			p, _ := health.Find(r.now, r.now.Topic(txn.StateTopic).PartitionFor(o.TransactionalID))
+			mustWait[p.PartitionID()], wouldStrand = true, wouldStrand || needsELR(p)
+		}
+	}
+
+	if wouldStrand {
+		r.withheld[txn.StateTopic] = true
+	}
+	return mustWait
 }
 
 // examine returns the open transactions, and the producers whose next commit could be wrong.
@@ -163,7 +176,7 @@ func (r *run) endHanging(ctx context.Context, search txn.Search, open []txn.Open
 func (r *run) electTransactionCoordinators(
 	ctx context.Context, search txn.Search, mustWait map[kafka.PartitionID]bool, urgent []txn.Producer,
 ) error {
-	isDue := func(topic string) bool { return topic == txn.StateTopic }
+	isDue := func(topic string) bool { return topic == txn.StateTopic && !r.withheld[topic] }
 	brokers := lo.Map(urgent, func(p txn.Producer, _ int) int32 { return search.Source(p.PartitionID) })
 	lacksUrgent := func(e triage.Election) bool { return isDue(e.Topic) && !slices.Contains(brokers, e.Leader) }
 	if slices.ContainsFunc(r.waiting, lacksUrgent) {
