@@ -62,7 +62,7 @@ where too few replicas are left. It elects in this order:
   2. the other partitions, after which it ends their open transactions;
   3. the transaction coordinators, after which it fences the producers whose outcome is in doubt.
 
-The topics that a group with members reads wait until those have left, for up to 55 s. After that, they stay
+The topics that a group with members reads wait until those have left, for up to 100 s. After that, they stay
 without leaders, unless --skip-group names the group.
 
 It exits with 1 if writes still fail, or if a group or a transaction needs attention. If it is interrupted, run it

@@ -18,9 +18,10 @@ import (
 	"observer-patch/internal/cluster/triage"
 )
 
-// sessionWait is how long a run waits for the members of a group to leave. Those of a stopped application expire after
-// session.timeout.ms, which is 45 s by default, and counts from the election of their coordinator.
-const sessionWait = 55 * time.Second
+// sessionWait is how long a run waits for the members of a group to leave. Those of a killed application expire after
+// session.timeout.ms, which is 45 s by default, and counts from the election of their coordinator. It starts again when
+// a rebalance ends.
+const sessionWait = 100 * time.Second
 
 // GroupResult describes the consumer groups after a run.
 type GroupResult struct {
