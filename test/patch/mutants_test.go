@@ -163,7 +163,7 @@ var mutants = map[build][]mutant{
 			to:   "truncationGuard.isStopped()",
 		},
 		{
-			hook: "start-over",
+			hook: "succession",
 			test: "TruncationTest#removingOnlyAGapLosesNothing",
 			from: "_.baseOffset < until",
 			to:   "_.baseOffset >= 0",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/localkafka"
@@ -34,7 +35,8 @@ func TestElectionTime(t *testing.T) {
 	fmt.Printf("%sThe bound: 8 s to the writes. The median: %s.\n", table, median(toWrite))
 }
 
-// electObserver leaves only one observer, so the command also has to lower min.insync.replicas of every topic.
+// electObserver leaves only one observer, so the command also has to lower min.insync.replicas of every topic. A group
+// without members has read all partitions.
 func electObserver(t *testing.T, s size) (got times) {
 	f := framework.StartMinimal(t, localkafka.Spec{
 		Brokers:    3,
@@ -44,7 +46,14 @@ func electObserver(t *testing.T, s size) (got times) {
 	for i := range s.topics {
 		f.CreatePartitions(s.topic(i), slices.Repeat([][]int32{{1, 2, 3}, {2, 1, 3}}, partitions/2), "min.insync.replicas=2")
 	}
-	writeEverywhere(f, s)
+	for _, topic := range []string{"__consumer_offsets", "__transaction_state"} {
+		f.CreatePartitions(topic, slices.Repeat([][]int32{{1, 2, 3}, {2, 1, 3}}, 25), "min.insync.replicas=2")
+	}
+	var commits kadm.Offsets
+	for _, r := range writeEverywhere(f, s) {
+		commits.AddOffset(r.Topic, r.Partition, r.Offset+1, r.LeaderEpoch)
+	}
+	require.NoError(f, f.Admin.CommitAllOffsets(f.Context(), "stopped", commits))
 	f.Await("the observer has caught up", func(t *assert.CollectT) {
 		require.Equal(t, exit.Done, f.TryCommand("status").Code)
 	})
