@@ -292,7 +292,7 @@ func TestElectWithholdsTheTopicsOfAGroupThatItCannotExamineOrRewind(t *testing.T
 	}
 }
 
-// loseAnAbort leaves "aborted" open and undecided on the observer. The producer is about to commit its next transaction.
+// loseAnAbort leaves "aborted" open and undecided on the observer. The producer is in its next transaction.
 func loseAnAbort(c *ctltest.Incident) *fakekafka.Producer {
 	producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "transfers", Timeout: time.Hour})
 	require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "aborted"}))

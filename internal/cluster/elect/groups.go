@@ -45,10 +45,10 @@ type groupState struct {
 
 // repair compares the groups with the recorded ends. It reports each group that contradicts them.
 func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, onContradiction func(group string)) group.Repair {
-	ends := lo.GroupBy(plan.note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
+	ends := operate.LogEnds(lo.GroupBy(plan.note.Ends, func(e operate.LogEnd) kafka.PartitionID { return e.PartitionID }))
 	return group.Repair{
 		Coordinators: group.NewCoordinators(client, s),
-		To:           func(id kafka.PartitionID) (int64, bool) { return operate.LowestLimit(ends[id], -1), len(ends[id]) > 0 },
+		To:           ends.FirstLost,
 		Limit: func(key group.Key, commit group.Commit) int64 {
 			if plan.note.Checked && !slices.Contains(plan.note.Groups, key.Group) {
 				return math.MaxInt64
@@ -57,7 +57,7 @@ func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, onContradictio
 			if slices.ContainsFunc(ends[key.PartitionID], contradicts) {
 				onContradiction(key.Group)
 			}
-			return operate.LowestLimit(ends[key.PartitionID], commit.LeaderEpoch)
+			return ends.Limit(key.PartitionID, commit.LeaderEpoch)
 		},
 	}
 }

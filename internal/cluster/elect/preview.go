@@ -101,7 +101,8 @@ func (plan *Plan) applicationRisks() (risks []string) {
 	}
 
 	add("The topics that these groups read are elected only once their members have left, so stop their consumers: %s. "+
-		"Killed ones leave after session.timeout.ms, which is 45 s by default.", groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 }))
+		"Killed ones leave after session.timeout.ms, which is 45 s by default.",
+		groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 }))
 	add("These groups have no members, because their consumers call assign(). Stop those first, or they can skip new "+
 		"records: %s.", groupsWhere(func(g group.Group) bool { return !g.Subscribed && len(g.Affected) > 0 }))
 	if slices.ContainsFunc(plan.Elections, func(e triage.Election) bool { return e.Topic == group.OffsetsTopic }) {

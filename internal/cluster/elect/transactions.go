@@ -82,7 +82,9 @@ func (r *run) fenceSurvivors(ctx context.Context, isDue func(topic string) bool)
 func (r *run) fence(ctx context.Context, found txn.Producers, patience time.Duration) (err error) {
 	all := &r.transactions.producers
 	*all, err = txn.Fence(ctx, r.client, r.now, all.With(found), patience)
-	stuck := lo.FilterMap(r.transactions.examined, func(o txn.Open, _ int) (string, bool) { return o.Stuck, o.Stuck != "" })
+	stuck := lo.FilterMap(r.transactions.examined, func(o txn.Open, _ int) (string, bool) {
+		return o.Stuck, o.Stuck != ""
+	})
 	r.result.Fenced = txn.IDs(all.Fenced)
 	r.result.Stuck = lo.Uniq(lo.Without(stuck, r.result.Fenced...))
 	r.result.Unfenced = lo.Without(txn.IDs(slices.Concat(all.Pending, all.Denied)), stuck...)
@@ -208,7 +210,7 @@ func (r *run) findPublished(ctx context.Context) (err error) {
 	for _, o := range r.preview.open {
 		// A transaction that has vanished since the plan was ended by a running coordinator.
 		truncatedAt, truncated := search.TruncationOffset(o.PartitionID)
-		isExamined := slices.ContainsFunc(r.transactions.examined, func(other txn.Open) bool { return o.Is(other.Transaction) })
+		isExamined := slices.ContainsFunc(r.transactions.examined, func(e txn.Open) bool { return o.Is(e.Transaction) })
 		if !isExamined && truncated && o.FirstOffset < truncatedAt {
 			watched = append(watched, o.Transaction)
 		}

@@ -144,7 +144,7 @@ func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) {
 // repair moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit
 // has a later leader epoch than these records.
 func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot) group.Repair {
-	ends := map[kafka.PartitionID][]operate.LogEnd{}
+	ends := operate.LogEnds{}
 	for _, r := range plan.Replicas {
 		if r.From < r.Until {
 			ends[r.PartitionID] = append(ends[r.PartitionID], operate.LogEnd{Offset: r.From, Epoch: r.lastEpoch})
@@ -152,9 +152,9 @@ func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot) group.Repair {
 	}
 	return group.Repair{
 		Coordinators: group.NewCoordinators(client, s),
-		To:           func(id kafka.PartitionID) (int64, bool) { return operate.LowestLimit(ends[id], -1), len(ends[id]) > 0 },
+		To:           ends.FirstLost,
 		Limit: func(key group.Key, commit group.Commit) int64 {
-			return operate.LowestLimit(ends[key.PartitionID], commit.LeaderEpoch)
+			return ends.Limit(key.PartitionID, commit.LeaderEpoch)
 		},
 	}
 }

@@ -86,13 +86,21 @@ func (e LogEnd) Limit(epoch int32) int64 {
 	return e.Offset
 }
 
-// LowestLimit returns the lowest [LogEnd.Limit] of the ends of one partition.
-func LowestLimit(ends []LogEnd, epoch int32) int64 {
+// LogEnds groups ends by partition.
+type LogEnds map[kafka.PartitionID][]LogEnd
+
+// Limit returns the lowest [LogEnd.Limit] of a partition.
+func (ends LogEnds) Limit(id kafka.PartitionID, epoch int32) int64 {
 	limit := int64(math.MaxInt64)
-	for _, end := range ends {
+	for _, end := range ends[id] {
 		limit = min(limit, end.Limit(epoch))
 	}
 	return limit
+}
+
+// FirstLost returns the lowest offset that a partition may have lost, or false if it has no end.
+func (ends LogEnds) FirstLost(id kafka.PartitionID) (int64, bool) {
+	return ends.Limit(id, -1), len(ends[id]) > 0
 }
 
 // LoadElection returns the note, or nil if there is none. It fails if the note is damaged. It omits the topics that
