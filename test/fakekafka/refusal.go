@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/samber/lo"
 )
@@ -55,7 +56,7 @@ func (c *Cluster) mayFollow(p *partition, broker int32) bool {
 	if p.topic.compact && (mayHideFork || fork < l.activeSegment && hasCommitted(fork)) {
 		l.truncate(0)
 	}
-	l.refusal = nil
+	l.refusal, l.unansweredSince = nil, time.Time{}
 	return true
 }
 

@@ -250,6 +250,37 @@ func TestAWithheldCoordinatorGetsItsLeaderBackWithTheBrokers(t *testing.T) {
 	})
 }
 
+// The observer stops before the producer's second transaction, which is open in the old leader's log.
+func TestTheOldLeaderOfAPartitionThatWasNotElectedPublishesNoAbortedRecord(t *testing.T) {
+	for name, replicas := range map[string][]int32{"withheld": ctltest.OneObserver, "without an observer": {1, 2, 3}} {
+		t.Run(name, func(t *testing.T) {
+			onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+				c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+				c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+				c.CreateTopic("payments", 1, replicas)
+				c.NewConsumer(fakekafka.ConsumerSpec{Group: "billing", Topics: []string{"payments"}}).Poll()
+				producer := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "transfers"})
+				require.NoError(c.T, producer.Send("payments", 0, segment.Record{Value: "first"}))
+				require.NoError(c.T, producer.Commit())
+				c.Stop(4)
+				require.NoError(c.T, producer.Send("payments", 0, segment.Record{Value: "unfinished"}))
+				c.Stop(1, 2, 3)
+				c.Start(4)
+				runElect(c, exit.Failed, "--fenced")
+
+				c.Start(1, 2, 3)
+				obeyStatus(c, func() {})
+				time.Sleep(2 * time.Minute) // transactions time out
+
+				restarted := c.NewProducer(fakekafka.ProducerSpec{TransactionalID: "transfers"})
+				require.NoError(c.T, restarted.Send("payments", 0, segment.Record{Value: "last"}))
+				require.NoError(c.T, restarted.Commit())
+				require.Equal(c.T, []string{"first", "last"}, visible(c, "payments", 0))
+			})
+		})
+	}
+}
+
 func TestElectFencesAProducerWhoseRecordsAreAllLost(t *testing.T) {
 	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
 		c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)

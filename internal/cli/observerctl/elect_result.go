@@ -88,7 +88,8 @@ func (o *electOptions) printTransactions(env *cmdutil.Env) (err error) {
 	}
 	hanging := lo.Uniq(lo.Map(r.Hanging, func(t txn.Transaction, _ int) string { return t.String() }))
 	o.printNames(env, withheld(r, true), "These partitions were not elected, because their coordinators could publish "+
-		"aborted records of a topic that still rejects writes: %s. Run the command again for that topic and for them.")
+		"aborted records of a topic that still rejects writes: %s. Keep the transactional producers stopped, and run the "+
+		"command again for that topic and for them.")
 	o.printNames(env, r.Stuck, "These producers need another transactional.id, because the coordinator has lost their "+
 		"epochs: %s.")
 	o.printNames(env, r.Fenced, "These producers were fenced, and must restart: %s.")

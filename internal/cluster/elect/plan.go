@@ -73,7 +73,7 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 		return plan, err
 	}
 	plan.note, plan.resumes = lo.FromPtr(earlier), earlier != nil
-	plan.wasFinished = plan.note.Checked && len(plan.note.Hanging)+len(plan.note.Unfenced) == 0
+	plan.wasFinished = plan.note.Checked && !plan.note.HasTransactionsLeft(s)
 
 	for _, e := range triage.PlanElections(s) {
 		p, _ := health.Find(s, e.PartitionID)
@@ -114,8 +114,8 @@ func refuseConflict(p health.Partition, e triage.Election) triage.Election {
 	for _, l := range e.Logs[1:] {
 		from := max(l.CommonEnd(e.Logs[0]).Value, l.Start.Value)
 		if from < l.End.Value && (from < l.Watermark || p.KeepsLostRecords(l.Broker)) {
-			e.Problem = fmt.Sprintf("brokers %d and %d have different records, so stop the one whose log you do not want",
-				e.Leader, l.Broker)
+			e.Problem = fmt.Sprintf("brokers %d and %d have different records from offset %d, up to %d and %d, so stop "+
+				"the one whose log you do not want", e.Leader, l.Broker, from, e.Logs[0].End.Value-1, l.End.Value-1)
 			e.Leader = kafka.None
 			break
 		}
@@ -175,7 +175,7 @@ func (plan *Plan) record() {
 	}
 	// The groups may have consumed new records beyond the earlier ends since. But a transaction in a partition that is
 	// elected only now can still be one that its coordinator has lost.
-	if note.Checked && len(note.Groups)+len(note.Hanging) == 0 {
+	if note.IsFinished(plan.s) {
 		note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool { return end.Topic != txn.StateTopic })
 	}
 	note.Elected, note.Checked, note.Groups = false, false, nil
@@ -191,6 +191,30 @@ func (plan *Plan) record() {
 		plan.ends.add(plan.s, e)
 	}
 	slices.SortFunc(note.Ends, operate.CompareEnds)
+
+	note.Unsearched = slices.DeleteFunc(note.Unsearched, func(end operate.LogEnd) bool {
+		return lo.HasKey(elected, end.PartitionID)
+	})
+	if plan.electsCoordinators() {
+		plan.leaveUnsearched(slices.Concat(plan.Blocked, plan.unselected)...)
+	}
+}
+
+// electsCoordinators reports whether the plan elects a partition of the transaction coordinators.
+func (plan *Plan) electsCoordinators() bool {
+	return slices.ContainsFunc(plan.Elections, func(e triage.Election) bool { return e.Topic == txn.StateTopic })
+}
+
+// leaveUnsearched adds partitions to [operate.Election.Unsearched].
+func (plan *Plan) leaveUnsearched(elections ...triage.Election) {
+	all := plan.note.Unsearched
+	for _, e := range elections {
+		if e.Topic != txn.StateTopic {
+			epoch := plan.s.Partition(e.Topic, e.Partition).LeaderEpoch
+			all = append(all, operate.LogEnd{PartitionID: e.PartitionID, Epoch: epoch})
+		}
+	}
+	plan.note.Unsearched = lo.UniqBy(all, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
 }
 
 // logEnd describes the winner's log.

@@ -28,8 +28,10 @@ type preview struct {
 	// groupsErr is why the groups are unknown.
 	groupsErr error
 
+	// transactional lists the partitions in which a transactional producer is known.
+	transactional []kafka.PartitionID
 	// open lists the open transactions that the elections may affect. openAtInterruption lists those that were open when
-	// an unfinished run elected their partitions.
+	// an unfinished run elected their partitions, or when an old leader of an unsearched partition failed.
 	open               []txn.Open
 	openAtInterruption []txn.Transaction
 	// mayEndTransactions is set if the run examines the transactional producers. Without an open transaction, that is
@@ -60,9 +62,10 @@ func (plan *Plan) examineTransactions(ctx context.Context, search txn.Search) er
 	if err != nil {
 		return err
 	}
-	withProducers := lo.Keyify(txn.PartitionsOf(producers))
-	for _, end := range plan.note.Ends {
-		if !plan.wasFinished && plan.s.LeaderOf(end.PartitionID) != kafka.None && lo.HasKey(withProducers, end.PartitionID) {
+	plan.preview.transactional = txn.PartitionsOf(producers)
+	transactional := lo.Keyify(plan.preview.transactional)
+	for _, end := range slices.Concat(plan.note.Ends, plan.note.Unsearched) {
+		if !plan.wasFinished && plan.s.LeaderOf(end.PartitionID) != kafka.None && lo.HasKey(transactional, end.PartitionID) {
 			open, err := search.OpenAtEndOf(ctx, end.PartitionID, end.Epoch)
 			if err != nil {
 				return err
@@ -127,6 +130,13 @@ func (plan *Plan) applicationRisks() (risks []string) {
 		partitionsWhere(func(p health.Partition) bool {
 			return p.Topic.UncleanElection && !p.HasLeader() && search.Source(p.PartitionID()) != kafka.None
 		}))
+
+	if plan.electsCoordinators() {
+		add("No replica of %s can be read. Aborted records can become visible there, unless their producers stay stopped "+
+			"until the brokers are back and this command has run again.", partitionsWhere(func(p health.Partition) bool {
+			return !isCoordinators(p.Topic.Name) && search.Source(p.PartitionID()) == kafka.None
+		}))
+	}
 
 	open := lo.Map(plan.preview.open, func(o txn.Open, _ int) string { return o.String() })
 	add("Transactions are open in %s. Each is ended as its coordinator has decided, and aborted if that is unknown. One "+

@@ -38,7 +38,7 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 		return r, advice.Refusef("transactions hang in %s, and block its read_committed consumers; %s ends them",
 			textutil.Sanitize(textutil.JoinFirst(note.Hanging)), advice.Step{Kind: advice.Elect})
 	}
-	if !note.Checked || len(note.Unfenced) > 0 {
+	if !note.Checked || note.HasTransactionsLeft(s) {
 		return r, advice.Refusef("the election is unfinished, so groups may skip records and transactions may hang; "+
 			"first run %s", advice.Step{Kind: advice.Elect})
 	}

@@ -96,7 +96,7 @@ func (plan *Plan) needs() []kafka.Permission {
 		kafka.OnTopics(lowered, kafka.OpAlterConfigs),
 		kafka.ToReadGroups(kafka.Wildcard),
 	)
-	if len(plan.preview.open) > 0 {
+	if len(plan.preview.open)+len(plan.preview.openAtInterruption) > 0 {
 		needs = append(needs, kafka.ToEndTransactions(plan.s)...)
 	}
 	return needs
@@ -176,6 +176,9 @@ func (r *run) conclude(ctx context.Context) (err error) {
 	r.forgetWithheld()
 	if r.result.Unchecked = !CoordinatorsWork(r.now, r.result.Withheld...); !r.result.Unchecked {
 		r.note.Checked, r.note.Groups, r.note.Unfenced = true, r.groupsLeft(), r.result.Unfenced
+		r.note.Unsearched = slices.DeleteFunc(r.note.Unsearched, func(end operate.LogEnd) bool {
+			return r.s.LeaderOf(end.PartitionID) != kafka.None || r.now.Topic(end.Topic) == nil
+		})
 		r.note.Hanging = lo.Uniq(lo.Map(r.result.Hanging, func(t txn.Transaction, _ int) string { return t.String() }))
 	}
 	return r.journal.store(ctx, r.client, &r.note, r.ends)
@@ -183,6 +186,9 @@ func (r *run) conclude(ctx context.Context) (err error) {
 
 // forgetWithheld removes from the note what the run has not carried out.
 func (r *run) forgetWithheld() {
+	if r.electsCoordinators() && !r.withheld[txn.StateTopic] {
+		r.leaveUnsearched(r.waiting...)
+	}
 	for _, e := range r.waiting {
 		r.ends.withdraw(r.s, r.logEnd(e))
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
@@ -38,7 +37,7 @@ type transactionState struct {
 }
 
 // search reads each partition from its leader, or else from its best log. That includes the partitions which are not
-// selected, because their aborted records depend on the coordinators that are.
+// selected, because the coordinators have to wait for those that have transactions.
 func (plan *Plan) search(client *kafka.Client, s *kafka.Snapshot) txn.Search {
 	sources, ends := map[kafka.PartitionID]int32{}, map[kafka.PartitionID]int64{}
 	for _, end := range plan.note.Ends {
@@ -103,12 +102,14 @@ func (r *run) repairTransactions(ctx context.Context) error {
 		return err
 	}
 
-	mustWait := r.coordinatorsToWithhold(left)
+	if r.mustWithholdCoordinators(left) {
+		r.withheld[txn.StateTopic] = true
+	}
 	urgent := lo.Filter(found.Pending, func(p txn.Producer, _ int) bool {
 		mayCommit := func(o txn.Open) bool { return o.ProducerID == p.ProducerID && o.MayBeMistaken() && !o.Hanging }
-		return !mustWait[p.PartitionID] && !r.withheld[p.Topic] && slices.ContainsFunc(open, mayCommit)
+		return !r.withheld[p.Topic] && slices.ContainsFunc(open, mayCommit)
 	})
-	if err := r.electTransactionCoordinators(ctx, search, mustWait, urgent); err != nil {
+	if err := r.electTransactionCoordinators(ctx, search, urgent); err != nil {
 		return err
 	}
 
@@ -119,22 +120,16 @@ func (r *run) repairTransactions(ctx context.Context) error {
 	return r.fence(ctx, found, patience)
 }
 
-// coordinatorsToWithhold returns the partitions whose producers have aborted records without a marker, which their next
-// commit would publish. It withholds their whole topic if lowering its min.insync.replicas would strand them.
-func (r *run) coordinatorsToWithhold(hanging []txn.Open) map[kafka.PartitionID]bool {
-	mustWait := map[kafka.PartitionID]bool{}
-	wouldStrand := false
-	for _, o := range hanging {
-		if o.MustAbort() && o.TransactionalID != "" {
-			p, _ := health.Find(r.now, r.now.Topic(txn.StateTopic).PartitionFor(o.TransactionalID))
-			mustWait[p.PartitionID()], wouldStrand = true, wouldStrand || needsELR(p)
-		}
-	}
-
-	if wouldStrand {
-		r.withheld[txn.StateTopic] = true
-	}
-	return mustWait
+// mustWithholdCoordinators reports whether a producer's next commit could publish aborted records. That is so while an
+// abort marker cannot be written. It is also so while a partition with transactions has no leader:
+//
+//  1. The coordinators are elected, and lose a producer's last transactions.
+//  2. The partition's old leader returns. One of those transactions is open in its log.
+//  3. The producer's next commit ends that transaction too.
+func (r *run) mustWithholdCoordinators(hanging []txn.Open) bool {
+	isLeaderless := func(id kafka.PartitionID) bool { return r.now.LeaderOf(id) == kafka.None }
+	return slices.ContainsFunc(r.waiting, func(e triage.Election) bool { return e.Topic == txn.StateTopic }) &&
+		(slices.ContainsFunc(hanging, txn.Open.MustAbort) || slices.ContainsFunc(r.preview.transactional, isLeaderless))
 }
 
 // examine returns the open transactions, and the producers whose next commit could be wrong.
@@ -175,9 +170,7 @@ func (r *run) endHanging(ctx context.Context, search txn.Search, open []txn.Open
 // electTransactionCoordinators fences the urgent producers as early as it can. It gets a head start by lowering
 // min.insync.replicas only once the coordinators have loaded. That needs an urgent producer on each of their brokers,
 // whose abort marker makes the broker retry the completions that it could not record.
-func (r *run) electTransactionCoordinators(
-	ctx context.Context, search txn.Search, mustWait map[kafka.PartitionID]bool, urgent []txn.Producer,
-) error {
+func (r *run) electTransactionCoordinators(ctx context.Context, search txn.Search, urgent []txn.Producer) error {
 	isDue := func(topic string) bool { return topic == txn.StateTopic && !r.withheld[topic] }
 	brokers := lo.Map(urgent, func(p txn.Producer, _ int) int32 { return search.Source(p.PartitionID) })
 	lacksUrgent := func(e triage.Election) bool { return isDue(e.Topic) && !slices.Contains(brokers, e.Leader) }
@@ -189,7 +182,7 @@ func (r *run) electTransactionCoordinators(
 
 	awaitLoaded, stop := search.Preempt(ctx, urgent)
 	defer stop()
-	if err := r.elect(ctx, func(id kafka.PartitionID) bool { return isDue(id.Topic) && !mustWait[id] }); err != nil {
+	if err := r.elect(ctx, func(id kafka.PartitionID) bool { return isDue(id.Topic) }); err != nil {
 		return err
 	}
 	awaitLoaded()
@@ -222,9 +215,6 @@ func (r *run) findPublished(ctx context.Context) (err error) {
 	}
 	watched = lo.UniqBy(watched, func(t txn.Transaction) string { return fmt.Sprint(t.PartitionID, "@", t.FirstOffset) })
 
-	if r.result.Published, _, err = search.FindPublished(ctx, watched); err != nil {
-		return err
-	}
-	r.result.Mistaken, err = search.FindMistaken(ctx, watched)
+	r.result.Published, r.result.Mistaken, err = search.Audit(ctx, watched)
 	return err
 }

@@ -41,6 +41,9 @@ type Election struct {
 	Hanging []string `json:"hanging,omitempty"`
 	// Unfenced lists the transactional IDs that the last check could not fence.
 	Unfenced []string `json:"unfenced,omitempty"`
+	// Unsearched lists the partitions that stayed without a leader when the transaction coordinators were elected. Their
+	// old leaders can return with transactions that the coordinators have lost. Only the epochs are set.
+	Unsearched []LogEnd `json:"unsearched,omitempty"`
 
 	// Packed is set only in the stored form of a large note; see [Election.Pack].
 	Packed *PackedTopics `json:"packed,omitempty"`
@@ -122,8 +125,14 @@ func LoadElection(s *kafka.Snapshot) (*Election, error) {
 }
 
 // IsFinished reports whether no group or transaction is left to repair.
-func (e *Election) IsFinished() bool {
-	return e.Checked && len(e.Groups)+len(e.Hanging)+len(e.Unfenced) == 0
+func (e *Election) IsFinished(s *kafka.Snapshot) bool {
+	return e.Checked && len(e.Groups) == 0 && !e.HasTransactionsLeft(s)
+}
+
+// HasTransactionsLeft reports whether the last check has left work, or an unsearched partition has a leader again.
+func (e *Election) HasTransactionsLeft(s *kafka.Snapshot) bool {
+	hasReturned := func(end LogEnd) bool { return s.LeaderOf(end.PartitionID) != kafka.None }
+	return len(e.Hanging)+len(e.Unfenced) > 0 || slices.ContainsFunc(e.Unsearched, hasReturned)
 }
 
 // StillUnlisted returns the observers that e has taken off the list, and that are not back on it. e may be nil.

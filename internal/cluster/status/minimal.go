@@ -89,6 +89,7 @@ func adviseElection(f *facts, finding *Finding, others []int32) *Finding {
 	if len(f.lastInSync)+len(others) > 0 {
 		step.Forecast.Condition, step.Forecast.MayLoseRecords = advice.IfSiteLost, f.leaderless()
 	}
+	finding.explain("Before an election, stop the consumers and the transactional producers.")
 	plan, refusal := elect.NewPlan(f.snapshot, nil)
 	needingStop := lo.FilterMap(plan.Blocked, func(e triage.Election, _ int) (string, bool) {
 		return operate.PartitionArgument(e.PartitionID), len(e.Stop) > 0
@@ -151,7 +152,10 @@ func checkElectionOpen(f *facts) *Finding {
 	}
 
 	restore := advice.Step{Kind: advice.RestoreSettings, Forecast: advice.Forecast{Effect: advice.UndoesElection}}
-	isFinished := note.IsFinished()
+	isFinished := note.IsFinished(f.snapshot)
+	if !isFinished || f.Leaderless > 0 {
+		finding.explain("Keep the consumers and the transactional producers stopped until elect has succeeded.")
+	}
 	switch _, refusal := elect.PlanRestore(f.snapshot, note); {
 	case f.Leaderless > 0:
 	case !isFinished && elect.CoordinatorsWork(f.snapshot):

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -67,13 +68,23 @@ func (s Search) Preempt(ctx context.Context, producers []Producer) (awaitLoaded,
 	}
 }
 
-// FindMistaken returns those of the given transactions that were undecided when their coordinators lost records, and
-// that their producers have committed since, with an epoch that later transactions share.
-func (s Search) FindMistaken(ctx context.Context, watched []Transaction) ([]Published, error) {
-	mistaken, _, err := s.findCommitted(ctx, watched, func(h *history, t Transaction) bool {
-		return !h.lostNothing && h.outcome(t) == Committed && slices.ContainsFunc(h.identify(t), func(a *attempt) bool {
-			return a.ongoingAtLoss && !a.ownsEpoch
+// Audit is like [Search.FindPublished], for transactions that an earlier run of [End] may have committed. Its second
+// result lists those that were undecided when their coordinators lost records, and that their producers have committed
+// since, with an epoch that later transactions share.
+func (s Search) Audit(ctx context.Context, watched []Transaction) (published, mistaken []Published, err error) {
+	published, _, err = s.findCommitted(ctx, watched, func(h *history, p Published) bool {
+		attempts := lo.Filter(h.identify(p.Transaction), func(a *attempt, _ int) bool {
+			return a != nil && a.ongoingAtLoss && !h.lostNothing
 		})
+		switch {
+		// The coordinator of that epoch was lost before the marker was written, so End has written it.
+		case slices.ContainsFunc(attempts, func(a *attempt) bool { return p.coordinatorEpoch <= a.first.leaderEpoch }):
+		case h.outcome(p.Transaction) != Committed:
+			return true
+		case slices.ContainsFunc(attempts, func(a *attempt) bool { return !a.ownsEpoch }):
+			mistaken = append(mistaken, p)
+		}
+		return false
 	})
-	return mistaken, err
+	return published, mistaken, err
 }

@@ -21,6 +21,9 @@ func (o Open) MustAbort() bool { return o.Hanging && !o.IsEmpty() && o.Outcome !
 type Published struct {
 	Transaction
 	MarkerOffset int64 `json:"markerOffset"`
+
+	// coordinatorEpoch is that of the marker.
+	coordinatorEpoch int32
 }
 
 // OpenAtEndOf returns the transactions that were open in a partition when a leader epoch ended.
@@ -71,12 +74,13 @@ func (s Search) OpenAtEndOf(ctx context.Context, id kafka.PartitionID, epoch int
 func (s Search) FindPublished(
 	ctx context.Context, watched []Transaction,
 ) (published []Published, open []Transaction, err error) {
-	return s.findCommitted(ctx, watched, func(h *history, t Transaction) bool { return h.outcome(t) != Committed })
+	isWrong := func(h *history, p Published) bool { return h.outcome(p.Transaction) != Committed }
+	return s.findCommitted(ctx, watched, isWrong)
 }
 
 // findCommitted is like [Search.FindPublished], for any judgment of the transactions that have a commit marker.
 func (s Search) findCommitted(
-	ctx context.Context, watched []Transaction, isWrong func(*history, Transaction) bool,
+	ctx context.Context, watched []Transaction, isWrong func(*history, Published) bool,
 ) (published []Published, open []Transaction, err error) {
 	for _, t := range watched {
 		if s.Source(t.PartitionID) == kafka.None {
@@ -84,14 +88,14 @@ func (s Search) findCommitted(
 			continue
 		}
 
-		marker, commits, err := s.findMarker(ctx, t)
+		offset, marker, err := s.findMarker(ctx, t)
 		switch {
 		case err != nil:
 			return nil, nil, fmt.Errorf("read the transaction at offset %d of %s: %w", t.FirstOffset, t.PartitionID, err)
-		case !marker.Known:
+		case !offset.Known:
 			open = append(open, t)
-		case commits:
-			published = append(published, Published{Transaction: t, MarkerOffset: marker.Value})
+		case marker.Committed:
+			published = append(published, Published{t, offset.Value, marker.CoordinatorEpoch})
 		}
 	}
 
@@ -109,15 +113,15 @@ func (s Search) findCommitted(
 		if err := s.readBeginning(ctx, ledger.producers[p.ProducerID], &p.Transaction); err != nil {
 			return nil, nil, err
 		}
-		if isWrong(ledger.producers[p.ProducerID], p.Transaction) {
+		if isWrong(ledger.producers[p.ProducerID], p) {
 			wrongly = append(wrongly, p)
 		}
 	}
 	return wrongly, open, nil
 }
 
-// findMarker returns the offset of the marker that ended a transaction, and whether it is a commit.
-func (s Search) findMarker(ctx context.Context, t Transaction) (offset kafka.Value[int64], commits bool, err error) {
+// findMarker returns the marker that ended a transaction, and its offset.
+func (s Search) findMarker(ctx context.Context, t Transaction) (offset kafka.Value[int64], _ Marker, err error) {
 	var marker kafka.Value[Marker]
 	err = s.ReadTransaction(ctx, t, func(b recordbatch.Batch) (err error) {
 		if b.Is(recordbatch.Control) {
@@ -126,7 +130,7 @@ func (s Search) findMarker(ctx context.Context, t Transaction) (offset kafka.Val
 		}
 		return err
 	})
-	return offset, marker.Value.Committed, err
+	return offset, marker.Value, err
 }
 
 // ReadTransaction visits the batches of a transaction, up to and including its marker.
