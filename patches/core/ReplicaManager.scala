@@ -35,7 +35,7 @@ private def setAsideDirs: Iterable[File] = config.logDirs.asScala.map(new File(_
 
 /** Kafka loads such a directory at startup, and deletes the segments below the start of the partition's present log. */
 private def protectSetAside(): Unit = setAsideDirs.filter(new File(_, "observer-refusal").exists).foreach { dir =>
-  scala.util.Try(if (!ObserverOldCopy.existsIn(dir)) new ObserverOldCopy().keep(dir, 0, 0))
+  scala.util.Try(if (!dir.list.exists(_.startsWith("observer-old-copy-0-0-"))) new ObserverOldCopy().keep(dir, 0, 0))
 }
 
 /** The values of observer.state.old-copy.TOPIC-PARTITION: directories with records that the leader may lack. */

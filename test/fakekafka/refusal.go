@@ -43,7 +43,7 @@ func (c *Cluster) mayFollow(p *partition, broker int32) bool {
 	electedEnd := c.viewOf(broker).electedEnd(p, l, sharedEpoch, leaderEnd, fork)
 	isGivenUp := electedEnd != math.MaxInt64 || c.viewOf(broker).isAccepted(p, broker)
 	hasOthers := len(leader.from(fork)) > 0 && leader.from(fork)[0].base < leaderEnd
-	isLoss := l.refusal != nil || hasCommitted(leaderEnd) || hasCommitted(fork) && hasOthers
+	isLoss := l.refusal != nil || hasCommitted(leaderEnd) || hasCommitted(fork) && (hasOthers || !p.topic.compact)
 	if isLoss && !isGivenUp {
 		if l.refusal == nil {
 			l.refusal = &refusal{leaderEpoch: p.LeaderEpoch, fork: fork}
@@ -91,7 +91,7 @@ func (c *Cluster) electedEnd(p *partition, l *log, sharedEpoch int32, leaderEnd,
 				continue
 			}
 
-			isIntact := leaderEnd == end && int(sharedEpoch) >= lastEpoch || l.refusal != nil && fork == l.end
+			isIntact := leaderEnd == end && int(sharedEpoch) >= lastEpoch || l.refusal != nil && fork >= l.committed
 			if isIntact && (l.refusal == nil || l.refusal.fork >= end || l.refusal.leaderEpoch <= epoch) {
 				lowest = min(lowest, end)
 			}

@@ -2,6 +2,7 @@ package observerctl_test
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -179,15 +180,24 @@ func TestAReplicaWhoseLeaderHasItsRecordsResumesWithoutALoss(t *testing.T) {
 	})
 }
 
-func TestCompactionStopsNoReplicaOfTheMinimalProfile(t *testing.T) {
-	ctltest.WithIncident(t, minimalSpecs[0], 1, ctltest.OneObserver, func(c *ctltest.Incident) {
-		compactTheObserversLastEpoch(c)
-		c.Status(exit.Done)
-	})
+// The full replicas copy a log from which compaction has removed the observer's last epoch. The topic is no longer
+// compacted when the observer returns, so it takes that for a loss.
+func TestStatusSaysThatCompactionCouldBeTheCause(t *testing.T) {
+	for name, isCompaction := range map[string]bool{"compaction": true, "a loss": false} {
+		t.Run(name, func(t *testing.T) {
+			ctltest.WithIncident(t, minimalSpecs[0], 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+				if isCompaction {
+					compactTheObserversLastEpoch(c)
+				} else {
+					c.Diverge()
+				}
+				require.Contains(t, c.Status(exit.Failed).Findings.IDs(), status.ID("records-lost"))
+				require.Equal(t, isCompaction, slices.Contains(c.Status(exit.Failed).Findings.IDs(), "loss-uncertain"))
+			})
+		})
+	}
 }
 
-// compactTheObserversLastEpoch lets the full replicas copy a log from which compaction has removed the observer's last
-// epoch. The topic is no longer compacted when the observer returns.
 func compactTheObserversLastEpoch(c *ctltest.Incident) {
 	writeInNewEpoch := func() {
 		leader := c.Partition("orders", 0).Leader

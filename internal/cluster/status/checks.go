@@ -85,6 +85,7 @@ var checks = [][]check{
 		{"writes-hanging", Failing, checkWritesHanging, otherRestarts},
 		{"records-lost", Failing, checkRecordsLost, noRestart},
 		{replicaDiverged, Degraded, checkReplicaDiverged, allRestarts},
+		{"loss-uncertain", Note, checkLossUncertain, noRestart},
 	},
 	replicaStage: {
 		{"own-throttle", Note, checkOwnThrottle, noRestart},

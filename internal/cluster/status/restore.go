@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/loss"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/textutil"
 )
 
 // This file contains the advice of the minimal profile for replicas that keep records which a leader has lost. It has
@@ -103,6 +104,27 @@ func acceptLoss(s *kafka.Snapshot) (step advice.Step, isPossible bool) {
 		step.Forecast = advice.Forecast{Effect: advice.ResumesReplicas, Lossless: true}
 	}
 	return step, refusal == nil && len(plan.Replicas) > 0
+}
+
+func checkLossUncertain(f *facts) *Finding {
+	faults := f.faultsWhere(mayBeCompaction)
+	if len(faults) == 0 {
+		return nil
+	}
+	names := lo.Uniq(lo.Map(faults, func(r fault, _ int) string { return r.partition.Name() }))
+	finding := &Finding{Nodes: brokersOf(faults), Partitions: names}
+	return finding.explain("Compaction could be the cause on %s, but only if its cleanup.policy has changed from "+
+		"compact to delete during an absence of %s. Then nothing is lost, and a restore would delete newer records. "+
+		"Otherwise, the loss is real.", textutil.JoinFirst(names), textutil.Brokers(finding.Nodes))
+}
+
+// mayBeCompaction reports whether a stopped replica's last epoch is merely missing from the leader's log. Compaction
+// leaves that picture, and the guard allows for it only while a topic is compacted.
+func mayBeCompaction(r fault) bool {
+	log, leader := r.partition.Log(r.broker), r.partition.Log(r.partition.Leader)
+	return r.partition.KeepsLostRecords(r.broker) && log.LastEpoch.Known && leader.LastEpoch.Known &&
+		log.Common.Value < log.End.Value && leader.EndOf(log.LastEpoch.Value) >= log.Watermark &&
+		!r.partition.Snapshot.RetentionOf(r.partition.Topic, r.broker).Value.Compacts
 }
 
 func keepsLostRecords(p health.Partition) bool {

@@ -161,11 +161,13 @@ public final class ObserverTruncationGuard {
 
     /**
      * Whether the leader has lost committed records after the offset "from". It has no later epoch before leaderEnd.
-     * That is harmless if it has nothing in between, because a copy of a compacted log can lack whole epochs.
+     * That is harmless if it has nothing in between, because a copy of a compacted log can lack whole epochs. In any
+     * other log, such a gap is what a power loss has left of an unflushed segment.
      */
     private Optional<Boolean> hasLost(Leader leader, long from, long leaderEnd) {
         if (isStopped() || log.hasRecords(leaderEnd, committed)) return Optional.of(true);
-        return log.hasRecords(from, committed) ? leader.hasRecords(from, leaderEnd) : Optional.of(false);
+        if (!log.hasRecords(from, committed)) return Optional.of(false);
+        return log.isCompacted() ? leader.hasRecords(from, leaderEnd) : Optional.of(true);
     }
 
     /**
@@ -177,7 +179,7 @@ public final class ObserverTruncationGuard {
         return ObserverReleases.current().electionsOf(log.partition()).stream()
             .filter(election -> log.lastEpoch() <= election.epoch)
             .filter(election -> election.hasTakenPlace(leader.id(), leader.epoch(), leaderEnd))
-            .filter(election -> election.endsAt(sharedEpoch, leaderEnd) || isStopped() && from == log.endOffset())
+            .filter(election -> election.endsAt(sharedEpoch, leaderEnd) || isStopped() && from >= committed)
             .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
             .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);
     }

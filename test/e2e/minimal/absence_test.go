@@ -69,8 +69,7 @@ func TestCompactionWhileTheObserverIsAway(t *testing.T) {
 //  1. All replicas get offsets 0 to 9, in epoch A.
 //  2. The observer misses epoch B, with offsets 10 to 19. Compaction removes them, and it copies epoch C.
 //  3. Broker 2 has epoch B, but misses epoch C. Compaction removes that too, and broker 2 copies epoch D, and leads.
-//  4. The topic is no longer compacted when the observer returns.
-//  5. The observer truncates epoch C. Its log then ends at offset 20, but the leader's epoch A ends at 10.
+//  4. The observer truncates epoch C. Its log then ends at offset 20, but the leader's epoch A ends at 10.
 func truncateAGap(c guardedCluster) {
 	const topic = "gaps"
 	c.Create(topic, []int32{1, 2, 3, 4}, eagerCompaction()...)
@@ -96,7 +95,6 @@ func truncateAGap(c guardedCluster) {
 	c.AwaitISR(topic, 1, 2, 3)
 	require.NoError(c, c.ElectPreferred(topic))
 	c.AwaitLeader(topic, 2)
-	c.ConfigureTopics("cleanup.policy", "delete", topic)
 	c.Restart(4)
 
 	c.awaitFetches(4, topic)

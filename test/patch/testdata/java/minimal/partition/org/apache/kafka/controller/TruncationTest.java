@@ -100,7 +100,7 @@ public class TruncationTest extends PartitionFixture {
         compact, 10, 11, true
         compact, 19, 11, true
         compact, 20, 10, false
-        delete,  20, 10, false
+        delete,  20, 11, true
         compact, -1, 11, false
         """)
     public void theLeaderIsAskedWhetherItHasAGap(String policy, long leadersOffset, long end, boolean stops) {
@@ -322,6 +322,18 @@ public class TruncationTest extends PartitionFixture {
     }
 
     @Test
+    public void anElectionResumesAReplicaWhoseCommittedRecordsTheWinnerHas() {
+        observeTwoEpochs(Map.of());
+        appendAsFollower(11, 3);
+        diverge(1, 10);
+        decide("elected", "ID/0:4:50@4");
+        follow(5, 102);
+        diverge(3, 11);
+        assertFalse(isStopped());
+        assertEquals(11, logEnd());
+    }
+
+    @Test
     public void anUnconfirmedElectionDoesNotCoverALaterTermOfItsWinner() {
         observeTwoEpochs(Map.of());
         decide("elected", "ID/0:3:10:102");
@@ -335,11 +347,12 @@ public class TruncationTest extends PartitionFixture {
     public void aReassignmentSetsAStoppedReplicaAside(boolean stops, boolean topicRemains, boolean isKept) throws IOException {
         observeTwoEpochs(Map.of());
         var log = partition().localLogOrException();
+        if (isKept) new ObserverOldCopy().keep(log.dir(), 5, 1);
         if (stops) diverge(1, 10);
         String directory = removeReplica(topicRemains);
         assertTrue(directory.endsWith(isKept ? "-stray" : "-delete"), directory);
         withReplicaManager(replicas -> Reflect.call(replicas, "protectSetAside"));
-        assertEquals(isKept, ObserverOldCopy.existsIn(log.dir()));
+        assertEquals(isKept ? 2 : 0, log.dir().list((dir, name) -> name.startsWith("observer-old-copy")).length);
         withReplicaManager(replicas ->
             assertEquals(isKept, describe("observer.state").getOrDefault("old-copy." + topicPartition(), "").endsWith(directory)));
     }
