@@ -58,9 +58,9 @@ First stop the lost brokers and pass --fenced, and stop the producers and the co
 the settings that it changes, takes the observers that it needs off the list, and lowers min.insync.replicas
 where too few replicas are left. It elects in this order:
 
-  1. the group coordinators, after which it rewinds the groups that are beyond the end of a best log;
-  2. the other partitions, after which it ends their open transactions;
-  3. the transaction coordinators, after which it fences the producers whose outcome is in doubt.
+  1. the group coordinators, and then it rewinds the groups;
+  2. the other partitions, and then it ends their open transactions;
+  3. the transaction coordinators, and then it fences producers in doubt.
 
 The topics that a group with members reads wait until those have left, for up to 100 s. After that, they stay
 without leaders, unless --skip-group names the group.

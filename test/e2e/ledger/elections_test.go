@@ -54,16 +54,21 @@ type electingLedger struct {
 	killConsumers func()
 }
 
-// TestElections runs 'observerctl elect' while the applications keep running.
-func TestElections(t *testing.T) {
-	for name, mode := range map[string]versions.Mode{"KRaft": versions.KRaft, "ZooKeeper": versions.ZK} {
-		t.Run(name, func(t *testing.T) {
-			tier.Shard(t, "elections-"+string(mode))
-			l := startElectingLedger(t, mode)
-			for i := 0; i < *elections && !t.Failed(); i++ {
-				l.survive(outages[i%len(outages)])
-			}
-		})
+func TestElectionsWithKRaft(t *testing.T) {
+	tier.Shard(t, "elections-kraft")
+	runElections(t, versions.KRaft)
+}
+
+func TestElectionsWithZooKeeper(t *testing.T) {
+	tier.Shard(t, "elections-zk")
+	runElections(t, versions.ZK)
+}
+
+// runElections runs 'observerctl elect' while the applications keep running.
+func runElections(t *testing.T, mode versions.Mode) {
+	l := startElectingLedger(t, mode)
+	for i := 0; i < *elections && !t.Failed(); i++ {
+		l.survive(outages[i%len(outages)])
 	}
 }
 
