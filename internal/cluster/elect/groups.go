@@ -30,7 +30,7 @@ type GroupResult struct {
 	// Running lists the groups whose members have kept their topics from being elected.
 	Running []string `json:"runningGroups,omitempty"`
 	// Failed lists the other groups that could not be examined or rewound.
-	Failed []string `json:"failedGroups,omitempty"`
+	Failed []string `json:"groupsNotRewound,omitempty"`
 	// Unverified lists the groups that may skip restored records; see [operate.LogEnd.Contradicts].
 	Unverified []string `json:"unverifiedGroups,omitempty"`
 }

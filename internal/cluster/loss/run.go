@@ -22,7 +22,7 @@ const approvalsAtOnce = 5000
 type Result struct {
 	Rewinds []group.Rewind `json:"rewinds,omitempty"`
 	// Failed lists the groups that could not be examined or rewound.
-	Failed []string `json:"failedGroups,omitempty"`
+	Failed []string `json:"groupsNotRewound,omitempty"`
 	// Unchecked lists the partitions of __consumer_offsets whose groups could not be checked, because they reject writes.
 	Unchecked []kafka.PartitionID `json:"unchecked,omitempty"`
 	// Failing counts the plan's partitions that still reject writes.
