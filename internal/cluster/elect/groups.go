@@ -36,7 +36,7 @@ type GroupResult struct {
 }
 
 type groupState struct {
-	// latest has the last examination of each group. rewinds has the last attempt for each commit.
+	// latest maps each group to its last examination, and rewinds maps each commit to the last attempt to lower it.
 	latest  map[string]group.Group
 	rewinds map[group.Key]group.Rewind
 	// deadline ends the wait for members.
@@ -124,8 +124,8 @@ func (r *run) rewind(ctx context.Context) error {
 	return err
 }
 
-// excuseNewCommits drops the changes of the groups that have started since their partitions were elected. Their commits
-// of new records look like those of lost ones if the client sends no leader epochs.
+// excuseNewCommits drops the changes of the groups that have started since their partitions were elected. Without leader
+// epochs, a commit does not show whether the group has read new records or lost ones.
 func (r *run) excuseNewCommits(groups []group.Group) {
 	waiting := lo.KeyBy(r.waiting, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
 	for i, g := range groups {
@@ -155,8 +155,8 @@ func (r *run) awaitGroups(ctx context.Context) error {
 	})
 }
 
-// checkGroupsAgain finds the commits that have arrived since the elections: those of transactions, and of consumers
-// that are no members.
+// checkGroupsAgain finds the commits that have arrived since the elections, from transactions or from consumers
+// that call assign().
 func (r *run) checkGroupsAgain(ctx context.Context) (err error) {
 	if len(r.waiting) < len(r.Elections) {
 		err = r.rewind(ctx)

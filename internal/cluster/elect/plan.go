@@ -58,7 +58,7 @@ type Plan struct {
 	unselected []triage.Election
 	// stranded lists the partitions that should accept writes afterwards.
 	stranded []kafka.PartitionID
-	// tooFew has the topics that reject writes unless their min.insync.replicas is lowered.
+	// tooFew is the set of topics that reject writes unless their min.insync.replicas is lowered.
 	tooFew map[string]bool
 }
 

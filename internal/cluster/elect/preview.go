@@ -19,7 +19,7 @@ import (
 // previewTimeout limits the reading of the group coordinators' logs for a plan, because writes are failing meanwhile.
 const previewTimeout = 5 * time.Second
 
-// shareStateTopic has the positions of share groups (KIP-932).
+// shareStateTopic stores the positions of share groups (KIP-932).
 const shareStateTopic = "__share_group_state"
 
 // preview is what a plan knows about the applications.

@@ -54,7 +54,7 @@ type run struct {
 	// waiting and unlowered are the parts of the plan that have not been carried out.
 	waiting   []triage.Election
 	unlowered []operate.MinISR
-	// withheld has the topics that the present round leaves out.
+	// withheld is the set of topics that the current round does not elect.
 	withheld map[string]bool
 
 	groups       groupState
@@ -102,8 +102,8 @@ func (plan *Plan) needs() []kafka.Permission {
 	return needs
 }
 
-// CoordinatorsWork reports whether all coordinators of groups and transactions can answer and write, apart from
-// those of the given partitions.
+// CoordinatorsWork reports whether all coordinators of groups and transactions can answer and write. It ignores
+// the given partitions.
 func CoordinatorsWork(s *kafka.Snapshot, except ...kafka.PartitionID) bool {
 	for p := range health.Partitions(s) {
 		if isCoordinators(p.Topic.Name) && p.State() != health.Writable && !slices.Contains(except, p.PartitionID()) {
@@ -174,7 +174,8 @@ func (r *run) conclude(ctx context.Context) (err error) {
 	}
 
 	r.forgetWithheld()
-	if r.result.Unchecked = !CoordinatorsWork(r.now, r.result.Withheld...); !r.result.Unchecked {
+	r.result.Unchecked = !CoordinatorsWork(r.now, r.result.Withheld...)
+	if !r.result.Unchecked {
 		r.note.Checked, r.note.Groups, r.note.Unfenced = true, r.groupsLeft(), r.result.Unfenced
 		r.note.Unsearched = slices.DeleteFunc(r.note.Unsearched, func(end operate.LogEnd) bool {
 			return r.s.LeaderOf(end.PartitionID) != kafka.None || r.now.Topic(end.Topic) == nil

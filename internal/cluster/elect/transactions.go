@@ -32,7 +32,7 @@ type TransactionResult struct {
 
 type transactionState struct {
 	producers txn.Producers
-	// examined has the open transactions of all rounds.
+	// examined lists the open transactions of all rounds.
 	examined []txn.Open
 }
 

@@ -33,8 +33,8 @@ type ElectedEnd struct {
 	// Winner is set until the election is known to have taken place. The entry then applies only if that broker leads
 	// right after Epoch.
 	Winner Value[int32]
-	// LastEpoch is that of the elected log's last record, and tells it from a stale log of the same length. It is stored
-	// only without Winner, and if it is positive.
+	// LastEpoch is the leader epoch of the elected log's last record. It distinguishes that log from a stale one of the
+	// same length. It is stored only if it is positive and Winner is unset.
 	LastEpoch int32
 }
 
