@@ -124,8 +124,8 @@ func (r *run) rewind(ctx context.Context) error {
 	return err
 }
 
-// excuseNewCommits drops the changes of the groups that have started since their partitions were elected. Without leader
-// epochs, a commit does not show whether the group has read new records or lost ones.
+// excuseNewCommits drops the changes of the groups that have started since their partitions were elected. Without
+// leader epochs, a commit does not show whether the group has read new records or lost ones.
 func (r *run) excuseNewCommits(groups []group.Group) {
 	waiting := lo.KeyBy(r.waiting, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
 	for i, g := range groups {
