@@ -60,8 +60,11 @@ func startApplications(f framework.Fixture, topics []string) *applications {
 	return a
 }
 
+// newClient uses the options of docs/operate/tuning.md. With its default dial timeout, franz-go can spend five minutes
+// on asking silent brokers for the new leaders.
 func (a *applications) newClient(options ...kgo.Opt) *kgo.Client {
-	client := lo.Must(kgo.NewClient(append(options, kgo.SeedBrokers(a.Cluster.Addrs()...), kgo.AlwaysRetryEOF())...))
+	options = append(options, kgo.SeedBrokers(a.Cluster.Addrs()...), kgo.AlwaysRetryEOF(), kgo.DialTimeout(time.Second))
+	client := lo.Must(kgo.NewClient(options...))
 	context.AfterFunc(a.Context(), client.Close) // ends the requests that wait for a lost broker
 	return client
 }
