@@ -168,6 +168,7 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 			add(diverged, fmt.Sprintf("%d:%d:%s", l.stoppedIn, l.divergedFrom, l.saveState))
 		} else if l != nil && l.refusal != nil && view.online(p, b.id) {
 			add(diverged, fmt.Sprintf("%d:%d:unsaved", p.LeaderEpoch, l.refusal.fork))
+			add(fmt.Sprintf("committed.%s-%d", p.topic.name, p.index), fmt.Sprint(l.committed))
 		}
 		if l := p.logs[b.id]; l != nil && l.lostStart != nil && p.Leader == b.id {
 			add(fmt.Sprintf("lost-start.%s-%d", p.topic.name, p.index), fmt.Sprint(*l.lostStart))

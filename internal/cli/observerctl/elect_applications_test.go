@@ -148,6 +148,20 @@ func TestElectWithholdsTheTopicsOfARunningGroup(t *testing.T) {
 	})
 }
 
+func TestAWithheldTopicIsNotSuspectedOfAnElection(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		readLostRecords(c)
+		c.Stop(3, 2, 1)
+		c.Resume(4)
+		runElect(c, exit.Failed, "--fenced")
+		c.Start(1, 2)
+
+		suspect := partitionsOfFinding(c, "election-suspect")
+		require.Contains(c.T, suspect, fakekafka.OffsetsTopic+"-0")
+		require.NotContains(c.T, suspect, "orders-0")
+	})
+}
+
 func TestWithheldTopicsLoseNothingIfTheirBrokersReturn(t *testing.T) {
 	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
 		readLostRecords(c)

@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/ctltest"
+	"observer-patch/test/framework/segment"
 )
 
 func requireAdvice(c *ctltest.Incident, want ...advice.Kind) {
@@ -70,6 +71,24 @@ func TestALeaderLosesRecordsWithTheMinimalProfile(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestAnUncommittedRecordDoesNotPreventARestore(t *testing.T) {
+	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.Kill(1)
+		c.AppendUncommitted("orders", 0, 1, segment.Record{Value: "unacknowledged"})
+		c.WriteOrders(5)
+		c.Kill(2)
+		c.Kill(3, 4)
+		c.LoseTail(8, 3, 4)
+		c.Start(3, 4)
+		c.Start(1, 2)
+
+		requireAdvice(c, advice.StopBrokers, advice.Elect, advice.StartBrokers, advice.AcceptTheLoss)
+		obeyStatus(c, func() {})
+		c.Run(exit.Done, "status")
+		c.RequireEachOnce(nil)
+	})
 }
 
 func TestCopyTheLogsAfterAnUncleanElection(t *testing.T) {

@@ -45,6 +45,11 @@ func obeyStatus(c *ctltest.Incident, check func()) {
 	c.T.Fatal("the advice does not lead to a healthy cluster")
 }
 
+func partitionsOfFinding(c *ctltest.Incident, id status.ID) []string {
+	finding, _ := lo.Find(c.Status(exit.Failed).Findings, func(f status.Finding) bool { return f.ID == id })
+	return finding.Partitions
+}
+
 func hasCondition(p advice.Procedure, condition advice.Condition) bool {
 	return slices.ContainsFunc(p.Steps, func(s advice.Step) bool { return s.Forecast.Condition == condition })
 }
@@ -207,18 +212,43 @@ func TestTheAdvisedElectionLeavesOtherPartitionsAlone(t *testing.T) {
 	})
 }
 
+// keepConflictingLogs leaves brokers 1 and 3 stopped, each with committed records of orders that the other lacks.
+// Their leader also loses all records of the given topics.
+func keepConflictingLogs(c *ctltest.Incident, topics ...string) {
+	loseThePromotedLeader(c, 5)
+	c.Start(3)
+	c.WriteOrders(3)
+	c.Kill(3, 4)
+	c.Truncate("orders", 0, 4, 5)
+	for _, topic := range topics {
+		c.Truncate(topic, 0, 4, 0)
+	}
+	c.SetDefault("observer.promotion", "always")
+	c.Start(4)
+	c.Start(1, 2, 3)
+	require.NotEqual(c.T, c.Records("orders", 0, 1)[5], c.Records("orders", 0, 3)[5])
+}
+
+func TestAConflictDoesNotKeepOtherPartitionsFromBeingRestored(t *testing.T) {
+	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic("payments", 1, ctltest.OneObserver)
+		payments := c.Write("payments", 5)
+		keepConflictingLogs(c, "payments")
+
+		for _, step := range c.Status(exit.Failed).Advice[0].Steps {
+			c.Perform(step)
+		}
+
+		require.Equal(t, payments, c.Records("payments", 0, 4))
+		require.NotEqual(t, c.Records("orders", 0, 1)[5], c.Records("orders", 0, 3)[5])
+	})
+}
+
 func TestKeptLogsThatConflictAreElectedOnlyByChoice(t *testing.T) {
 	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
-		loseThePromotedLeader(c, 5)
-		c.Start(3)
-		c.WriteOrders(3)
-		c.Kill(3, 4)
-		c.Truncate("orders", 0, 4, 5)
-		c.SetDefault("observer.promotion", "always")
-		c.Start(4)
-		c.Start(1, 2, 3)
-		require.NotEqual(t, c.Records("orders", 0, 1)[5], c.Records("orders", 0, 3)[5])
+		keepConflictingLogs(c)
 
+		require.Equal(t, []string{"orders-0"}, partitionsOfFinding(c, "restore-blocked"))
 		require.Equal(t, advice.RecoversByHand, c.Status(exit.Failed).Advice[0].Steps[0].Forecast.Effect)
 	})
 }

@@ -64,6 +64,18 @@ func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 	return ends
 }
 
+// Elected returns a predicate for the partitions that elect has elected, or is about to. note may be nil.
+func Elected(s *kafka.Snapshot, note *operate.Election) func(health.Partition) bool {
+	stored := lo.KeyBy(s.Observers.ElectedEnds(), func(end kafka.ElectedEnd) partitionKey {
+		return partitionKey{end.TopicID, end.Partition}
+	})
+	noted := lo.KeyBy(lo.FromPtr(note).Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
+	return func(p health.Partition) bool {
+		id := p.PartitionID()
+		return lo.HasKey(noted, id) || lo.HasKey(stored, partitionKey{p.Topic.EncodedID(), id.Partition})
+	}
+}
+
 func (ends electedEnds) list() []kafka.ElectedEnd {
 	return slices.Concat(slices.Collect(maps.Values(ends))...)
 }

@@ -113,7 +113,7 @@ func refuseConflict(p health.Partition, e triage.Election) triage.Election {
 	}
 	for _, l := range e.Logs[1:] {
 		from := max(l.CommonEnd(e.Logs[0]).Value, l.Start.Value)
-		if from < l.End.Value && (from < l.Watermark || p.KeepsLostRecords(l.Broker)) {
+		if from < min(l.End.Value, committedEnd(p, l)) {
 			e.Problem = fmt.Sprintf("brokers %d and %d have different records from offset %d, up to %d and %d, so stop "+
 				"the one whose log you do not want", e.Leader, l.Broker, from, e.Logs[0].End.Value-1, l.End.Value-1)
 			e.Leader = kafka.None
@@ -121,6 +121,19 @@ func refuseConflict(p health.Partition, e triage.Election) triage.Election {
 		}
 	}
 	return e
+}
+
+// committedEnd returns the offset below which a replica has seen its records committed. The high watermark of a stopped
+// replica is too low after a crash. If its guard has no plausible offset either, all of its records count.
+func committedEnd(p health.Partition, l kafka.Log) int64 {
+	if !p.KeepsLostRecords(l.Broker) {
+		return l.Watermark
+	}
+	state := p.Snapshot.States[l.Broker]
+	if committed := state.Committed[p.PartitionID()]; committed > state.Stopped[p.PartitionID()].From {
+		return committed
+	}
+	return l.End.Value
 }
 
 // add plans one election.

@@ -45,6 +45,8 @@ type BrokerState struct {
 	// Stopped holds the replicas that the patch's truncation guard has stopped, because they contain records that their
 	// leader lacks.
 	Stopped map[PartitionID]StoppedReplica
+	// Committed holds the highest high watermark that each stopped replica has had, with the minimal profile.
+	Committed map[PartitionID]int64
 	// LostStart holds the offset at which a log should start, if this broker leads it and has lost its first segments.
 	LostStart map[PartitionID]int64
 	// OldCopy holds the directory with the segments of a log that has started over, if its leader may lack their records.
@@ -235,6 +237,7 @@ func parseState(entries map[string]string) BrokerState {
 	state := BrokerState{
 		Answered:      true,
 		Stopped:       map[PartitionID]StoppedReplica{},
+		Committed:     map[PartitionID]int64{},
 		LostStart:     map[PartitionID]int64{},
 		OldCopy:       map[PartitionID]string{},
 		Cordoned:      slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
@@ -300,6 +303,10 @@ func (b *BrokerState) add(entry, value string) bool {
 		stopped, valid := parseStopped(value)
 		b.Stopped[id] = stopped
 		return valid
+	case "committed":
+		offset, err := strconv.ParseInt(value, 10, 64)
+		b.Committed[id] = offset
+		return err == nil
 	case "lost-start":
 		start, err := strconv.ParseInt(value, 10, 64)
 		b.LostStart[id] = start

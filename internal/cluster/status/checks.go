@@ -85,6 +85,7 @@ var checks = [][]check{
 		{"writes-hanging", Failing, checkWritesHanging, otherRestarts},
 		{"records-lost", Failing, checkRecordsLost, noRestart},
 		{replicaDiverged, Degraded, checkReplicaDiverged, allRestarts},
+		{"restore-blocked", Note, checkRestoreBlocked, noRestart},
 		{"loss-uncertain", Note, checkLossUncertain, noRestart},
 	},
 	replicaStage: {

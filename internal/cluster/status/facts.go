@@ -77,8 +77,9 @@ type divergence struct {
 	soleCopies []string
 	// rescue is the procedure that preserves the records of those partitions.
 	rescue advice.Procedure
-	// restore is the result of [restoreAdvice].
-	restore []advice.Procedure
+	// restore and obstacles are the results of [restoreAdvice].
+	restore   []advice.Procedure
+	obstacles []obstacle
 }
 
 func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
@@ -131,7 +132,7 @@ func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
 	f.loadNotes()
 	f.analyzeDivergence()
 	if f.minimal {
-		f.divergence.restore = restoreAdvice(s)
+		f.divergence.restore, f.divergence.obstacles = restoreAdvice(s)
 	}
 	if f.patchErr != nil {
 		f.forgetRoles()

@@ -24,8 +24,14 @@ import (
 
 var chooseLog = advice.Step{Kind: advice.HelpRunbook, Forecast: advice.Forecast{Effect: advice.RecoversByHand}}
 
+// An obstacle is the reason why the advice does not restore the records of some partitions.
+type obstacle struct {
+	partitions []string
+	reason     string
+}
+
 // restoreAdvice returns the alternatives, the safest first, or nil if no replica keeps lost records.
-func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure) {
+func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure, obstacles []obstacle) {
 	var affected []health.Partition
 	for p := range health.Partitions(s) {
 		if keepsLostRecords(p) {
@@ -33,7 +39,7 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure) {
 		}
 	}
 	if len(affected) == 0 {
-		return nil
+		return nil, nil
 	}
 
 	repair := func(step advice.Step) {
@@ -42,10 +48,11 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure) {
 	acceptance, canAccept := acceptLoss(s)
 	if canAccept && acceptance.Forecast.Lossless {
 		repair(acceptance)
-		return alternatives
+		return alternatives, nil
 	}
 	start, isAnyOffline := startReplicas(s)
-	election, isPossible := electKeptLogs(s, affected)
+	election, obstacles := electKeptLogs(s, affected)
+	isPossible := len(election.Steps) > 0
 	isHalfway := isPossible && election.Steps[0].Kind == advice.Elect
 	switch {
 	case isHalfway: // either the operator has stopped the leaders, or they have failed, perhaps with newer records
@@ -73,7 +80,17 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure) {
 	if canAccept {
 		alternatives = append(alternatives, advice.Procedure{Goal: advice.AcceptLoss, Steps: []advice.Step{acceptance}})
 	}
-	return alternatives
+	return alternatives, obstacles
+}
+
+func checkRestoreBlocked(f *facts) *Finding {
+	obstacles := f.divergence.obstacles
+	if len(obstacles) == 0 {
+		return nil
+	}
+	names := lo.FlatMap(obstacles, func(o obstacle, _ int) []string { return o.partitions })
+	return (&Finding{Partitions: names}).explain("Restoring %s needs a decision. For %s, %s.",
+		textutil.JoinFirst(names), obstacles[0].partitions[0], obstacles[0].reason)
 }
 
 // electOthers returns the election of the partitions that have neither a leader nor a stopped replica. They need not
@@ -150,45 +167,45 @@ func startReplicas(s *kafka.Snapshot) (step advice.Step, found bool) {
 	return step, len(offline) > 0
 }
 
-// electKeptLogs returns the procedure that makes the best kept log of each partition the leader's, if there is one. Its
-// goal is [advice.RestoreOffsets] if it discards records that a leader has written since the loss.
-func electKeptLogs(s *kafka.Snapshot, partitions []health.Partition) (_ advice.Procedure, isPossible bool) {
-	election := advice.Procedure{Goal: advice.KeepLostRecords}
-	step := advice.Step{Kind: advice.Elect, Forecast: advice.Forecast{Effect: advice.ElectsKeptLog}}
-	step.Targets.Fenced = true
+// electKeptLogs returns the procedure that makes the best kept log of each partition the leader's. It leaves out the
+// partitions that have an obstacle, and has no steps if all do. Its goal is [advice.RestoreOffsets] if it discards
+// records that a leader has written since the loss.
+func electKeptLogs(s *kafka.Snapshot, partitions []health.Partition) (election advice.Procedure, _ []obstacle) {
+	if len(partitions) == 0 {
+		return election, nil
+	}
 	var stop []int32
+	var selection operate.Selector
+	var names []string
 	for _, p := range partitions {
 		followsLeader := func(id int32, _ int) bool {
 			return p.HasLeader() && !p.IsOffline(id) && !p.KeepsLostRecords(id) && !p.Log(id).Diverged
 		}
 		stop = sortedUnion(stop, lo.Filter(p.Replicas, followsLeader))
+		selection, names = append(selection, operate.PartitionArgument(p.PartitionID())), append(names, p.Name())
 	}
 
 	// The other partitions of the stopped brokers are not elected, because they get their leaders back without a loss.
-	var selection operate.Selector
-	for _, p := range partitions {
-		selection = append(selection, operate.PartitionArgument(p.PartitionID()))
-	}
-	step.Targets.Partitions = selection.Shortened(s)
-
+	step := advice.Step{Kind: advice.Elect, Forecast: advice.Forecast{Effect: advice.ElectsKeptLog}}
+	step.Targets = advice.Targets{Fenced: true, Partitions: selection.Shortened(s)}
 	plan, refusal := elect.NewPlan(health.AfterLoss(s, stop), step.Targets.Partitions)
-	if refusal != nil || len(plan.Elections) < len(selection) || !health.QuorumSurvives(s, stop) {
-		return election, false
-	}
-	for _, e := range plan.Elections {
-		p, _ := health.Find(s, e.PartitionID)
-		for _, l := range p.Logs {
-			isLost := slices.Contains(stop, l.Broker) && l.CommonEnd(e.Logs[0]) != l.End
-			if isLost && (p.KeepsLostRecords(l.Broker) || !p.HasLeader()) {
-				return election, false
-			}
-			if isLost {
-				election.Goal = advice.RestoreOffsets
-			}
-		}
+	obstacles, discardsNewRecords := findObstacles(plan, partitions, stop)
+	switch {
+	case refusal != nil && len(plan.Blocked) == 0:
+		return election, []obstacle{{names, "elect would refuse: " + refusal.Error()}}
+	case len(obstacles) > 0:
+		blocked := lo.KeyBy(obstacles, func(o obstacle) string { return o.partitions[0] })
+		others := lo.Reject(partitions, func(p health.Partition, _ int) bool { return lo.HasKey(blocked, p.Name()) })
+		election, more := electKeptLogs(s, others)
+		return election, append(obstacles, more...)
+	case !health.QuorumSurvives(s, stop):
+		return election, []obstacle{{names, "the controller quorum would not survive without " + textutil.Brokers(stop)}}
 	}
 
-	election.Steps = []advice.Step{step}
+	election = advice.Procedure{Goal: advice.KeepLostRecords, Steps: []advice.Step{step}}
+	if discardsNewRecords {
+		election.Goal = advice.RestoreOffsets
+	}
 	if len(stop) > 0 {
 		election.Steps = triage.DuringOutage(stop, s.Broker(plan.Elections[0].Leader), step)
 		election.Steps[0].Forecast = advice.Forecast{
@@ -196,5 +213,38 @@ func electKeptLogs(s *kafka.Snapshot, partitions []health.Partition) (_ advice.P
 			WritesPause: health.ImpactOf(s, health.Event{Lost: stop}).Stops,
 		}
 	}
-	return election, true
+	return election, nil
+}
+
+// findObstacles returns one obstacle for each partition whose records the plan would not restore, after the given
+// brokers have stopped. It also reports whether the plan discards records that were written since the loss.
+func findObstacles(plan *elect.Plan, partitions []health.Partition, stop []int32) (
+	obstacles []obstacle, discardsNewRecords bool,
+) {
+	planned := lo.KeyBy(slices.Concat(plan.Elections, plan.Blocked), func(e triage.Election) kafka.PartitionID {
+		return e.PartitionID
+	})
+	for _, p := range partitions {
+		e, found := planned[p.PartitionID()]
+		problem := e.Problem
+		switch {
+		case !found:
+			problem = "Kafka would choose the leader by itself"
+		case len(e.Logs) == 0 && slices.ContainsFunc(stop, p.KeepsLostRecords):
+			problem = "the brokers that keep the records would have to stop for another partition"
+		}
+		for _, l := range p.Logs {
+			if problem != "" || !slices.Contains(stop, l.Broker) || l.CommonEnd(e.Logs[0]) == l.End {
+				continue
+			}
+			discardsNewRecords = true
+			if p.KeepsLostRecords(l.Broker) || !p.HasLeader() {
+				problem = textutil.Brokers([]int32{l.Broker}) + " has more records, but would have to stop for another partition"
+			}
+		}
+		if problem != "" {
+			obstacles = append(obstacles, obstacle{[]string{p.Name()}, problem})
+		}
+	}
+	return obstacles, discardsNewRecords
 }

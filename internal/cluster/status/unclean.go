@@ -8,8 +8,6 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/health"
-	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/textutil"
 )
 
@@ -25,9 +23,9 @@ func checkElectionSuspect(f *facts) *Finding {
 		return nil
 	}
 	offline, awaited := f.offline(), elect.Awaited(f.snapshot, f.election)
-	elected := lo.KeyBy(lo.FromPtr(f.election).Orders, func(o operate.Order) kafka.PartitionID { return o.PartitionID })
+	isElected := elect.Elected(f.snapshot, f.election)
 	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
-		missedElection := p.HasLeader() && slices.Contains(awaited, id) && lo.HasKey(elected, p.PartitionID())
+		missedElection := p.HasLeader() && slices.Contains(awaited, id) && isElected(p)
 		return slices.Contains(offline, id) && (missedElection || mayHaveUncleanLeader(p))
 	})
 	if len(brokers) == 0 {

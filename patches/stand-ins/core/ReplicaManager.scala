@@ -5,7 +5,10 @@
 ObserverState.replicas = entries => {
   oldCopies.foreach { case (tp, dir) => entries.accept(s"old-copy.$tp", dir) }
   onlinePartitionsIterator.foreach { partition =>
-    partition.divergence.foreach(entries.accept(s"diverged.${partition.topicPartition}", _))
+    partition.divergence.foreach { divergence =>
+      entries.accept(s"diverged.${partition.topicPartition}", divergence)
+      entries.accept(s"committed.${partition.topicPartition}", partition.truncationGuard.committed.toString)
+    }
     partition.lostStart.foreach(start => entries.accept(s"lost-start.${partition.topicPartition}", start.toString))
   }
 }

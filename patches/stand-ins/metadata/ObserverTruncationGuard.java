@@ -108,6 +108,10 @@ public final class ObserverTruncationGuard {
         return fork != NOT_STOPPED;
     }
 
+    public long committed() {
+        return committed;
+    }
+
     /** Returns the offset from which a stopped replica has records that a leader has lacked. */
     public long fork() {
         return Math.max(fork, 0);

@@ -47,6 +47,7 @@ public class TruncationTest extends PartitionFixture {
     private void assertReported(String divergence) {
         withReplicaManager(replicas -> {
             assertEquals(divergence, describe("observer.state").get("diverged." + topicPartition()));
+            assertEquals(divergence == null ? null : "11", describe("observer.state").get("committed." + topicPartition()));
             assertEquals(divergence == null ? 0 : 1, gauges().get("DivergedCount"));
         });
     }
