@@ -27,11 +27,16 @@ anchors:
 - hunk: lost-start
   at: "val initialLogStartOffset ="
   replace: localLog.logStartOffset
+- hunk: lost-start/leader
+  before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
 - hunk: lost-start/delete
   after: "leaderLog.maybeIncrementLogStartOffset(convertedOffset,"
   older:
   - {releases: "<4", from: Option(leaderLog.leaderEpochCache), to: leaderLog.leaderEpochCache}
   - {releases: "<3.8", from: AsyncFlush, to: ""}
+- hunk: empty-log
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
 - hunk: move-files
   at: "if (log.exists(_.logEndOffset == futurePartitionLog.logEndOffset))"
   replace: log.exists(_.logEndOffset == futurePartitionLog.logEndOffset)

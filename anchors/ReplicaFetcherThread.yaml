@@ -8,6 +8,10 @@ anchors:
   before: "// Append the leader's messages to the log"
 - hunk: start-over
   after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
+- hunk: lost-start
+  after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
+- hunk: empty-log
+  before: "override def doWork("
 - hunk: divergence
   before: "override def doWork("
   older:

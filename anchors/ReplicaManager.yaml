@@ -20,6 +20,8 @@ anchors:
   after: 'scheduler.schedule("isr-expiration"'
 - hunk: start-over
   after: 'scheduler.schedule("isr-expiration"'
+- hunk: lost-start
+  after: 'scheduler.schedule("isr-expiration"'
 - hunk: set-aside/declare
   before: "def startup("
   older: [{releases: "<4.1", from: logDirs.asScala, to: logDirs}]

@@ -98,12 +98,14 @@ if (isObserver(replica.brokerId) && partitionState.isr.contains(replica.brokerId
 UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.maximalIsr.contains(replica.brokerId))
 // endregion
 
-// region start-over: empties a compacted log, and keeps its old segments until it has been copied again
+// region start-over: empties a log, and keeps its old segments until it has been copied again
 val observerOldCopy = new ObserverOldCopy
 
 private def startOver(end: Long): Unit = observerOldCopy.synchronized {
+  val startedLate = localLogOrException.logStartOffset > 0
   observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch)
   truncateFullyAndStartAt(0, isFuture = false)
+  if (startedLate) logManager.checkpointLogStartOffsets() // after a crash, the old start would apply to the new records
 }
 
 def deleteOldCopy(): Unit = log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch))
@@ -132,10 +134,17 @@ def renewCaughtUp(answeredMs: java.util.function.LongSupplier): Unit =
 
 // region lost-start/declare: deleting records also deletes their leader epochs, but losing a segment file does not
 @volatile private var confirmedStart = 0L
+private val observerLogStart = new ObserverLogStart
 
-/** The offset at which the log should start. Tiered storage is exempt, because it restores older epochs. */
+/** Tiered storage is exempt, because it restores older epochs. */
+private def guardsStart(log: UnifiedLog): Boolean =
+  hasObserverList && !log.remoteLogEnabled() && !log.config.uncleanLeaderElectionEnable
+
+def onLeadersStart(log: UnifiedLog, start: Long): Unit = if (guardsStart(log)) observerLogStart.onLeadersStart(log.dir, start)
+
+/** The offset at which the log should start. */
 private def intendedStart(log: UnifiedLog, start: Long): Long =
-  if (start == confirmedStart || !hasObserverList || log.remoteLogEnabled() || log.config.uncleanLeaderElectionEnable) start
+  if (start == confirmedStart || !guardsStart(log)) start
   else {
     val first = Option(log.leaderEpochCache).map(_.earliestEntry).filter(_.isPresent).fold(start)(_.get.startOffset)
     if (first >= start) confirmedStart = start
@@ -154,7 +163,8 @@ private def startForFollower(log: UnifiedLog, fetchOffset: Long): Long = {
   val intended = intendedStart(log, start)
   if (intended < start && fetchOffset < start)
     throw new ReplicaNotAvailableException(s"$topicPartition has lost its records from $intended until $start")
-  intended
+  val isGuardedLeader = start > 0 && leaderEpochStartOffsetOpt.isDefined && guardsStart(log)
+  if (isGuardedLeader) observerLogStart.forFollowers(log.dir, start).min(intended) else intended
 }
 
 // endregion
@@ -163,8 +173,19 @@ private def startForFollower(log: UnifiedLog, fetchOffset: Long): Long = {
 if (fetchIsolation == FetchIsolation.LOG_END) startForFollower(localLog, fetchOffset) else UPSTREAM
 // endregion
 
+// region lost-start/leader: only what is deleted from now on is this leader's decision
+observerLogStart.onElected(leaderLog.logStartOffset)
+// endregion
+
 // region lost-start/delete: DeleteRecords gives those records up, even if it does not move the start of the log
+if (guardsStart(leaderLog)) observerLogStart.onDeleted(leaderLog.dir, convertedOffset)
 if (lostStart.isDefined) Option(leaderLog.leaderEpochCache).foreach(_.truncateFromStartAsyncFlush(convertedOffset))
+// endregion
+
+// region empty-log: such a log has no leader epoch after a restart
+def hasDeletedAllRecords: Boolean =
+  log.exists(log => log.logStartOffset > 0 && log.logStartOffset == log.logEndOffset && guardsStart(log))
+
 // endregion
 
 // region move-files: copy the patch's files before the controller hears of a move, which a restart would then complete

@@ -24,6 +24,10 @@ scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach(p
   2000L, 2000L)
 // endregion
 
+// region lost-start: after a crash, a topic that was created again would otherwise inherit the start of the old one
+logManager.checkpointLogStartOffsets()
+// endregion
+
 // region set-aside/declare: a removed replica is reported until an operator deletes its directory
 private def mayHaveLastCopy(dir: File): Boolean =
   new File(dir, "observer-refusal").exists || scala.util.Try(ObserverOldCopy.existsIn(dir)).getOrElse(false)

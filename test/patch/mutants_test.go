@@ -121,6 +121,7 @@ var mutants = map[build][]mutant{
 			from: "first.min(start)",
 			to:   "first.max(start)",
 		},
+		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerComparesItsLogWithTheLeaders"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{
 			hook: "placer",

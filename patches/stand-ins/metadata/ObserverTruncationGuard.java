@@ -2,15 +2,18 @@
 package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
+import org.apache.kafka.metadata.observer.ObserverReleases.Election;
 
 import java.io.File;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
+import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /**
  * Enforces one rule for the local replica of a partition: while the cluster has an observer list, it deletes no
@@ -28,6 +31,7 @@ public final class ObserverTruncationGuard {
         /** Returns TOPIC_ID:PARTITION. */
         String partition();
         File dir();
+        long startOffset();
         long endOffset();
         long highWatermark();
         /** Returns -1 if the log has no leader epochs. */
@@ -140,11 +144,15 @@ public final class ObserverTruncationGuard {
         // Old message formats have no epochs. If such a log were kept, the leader's records would be appended to it.
         boolean isGuarded = ObserverConfig.hasList() && !log.allowsUncleanElections() && log.lastEpoch() >= 0;
         if (isStopped() || isGuarded) {
-            long electedEnd = electedEnd(leader, answer.leaderEpoch(), leaderEnd, from);
+            List<Election> elections = electionsAfterThisLog(leader, leaderEnd);
+            long electedEnd = elections.stream().filter(election -> election.endsAt(answer.leaderEpoch(), leaderEnd))
+                .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);
             boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
             if (isAccepted || electedEnd != Long.MAX_VALUE) givenUpIn = leaderEpoch;
 
-            Optional<Boolean> isLoss = givenUpIn == leaderEpoch ? Optional.of(false) : hasLost(leader, from, leaderEnd);
+            // If the leader's log is not known to be the elected one, only this round is allowed.
+            boolean isHarmless = givenUpIn == leaderEpoch || !elections.isEmpty() && from >= committed;
+            Optional<Boolean> isLoss = isHarmless ? Optional.of(false) : hasLost(leader, from, leaderEnd);
             if (!isLoss.isPresent()) return false;
             if (isLoss.get()) {
                 askFor = own.leaderEpoch();
@@ -159,7 +167,11 @@ public final class ObserverTruncationGuard {
             if (mayHideFork || log.isCleanable(from) && log.hasRecords(from, committed)) log.empty(from);
             resume();
         }
-        if (from < committed) setCommitted(from);
+
+        // The fork can lie before the start of this log, which would then skip the leader's records in between.
+        boolean sharesNothing = answer.leaderEpoch() >= 0 && from <= log.startOffset() && from < log.endOffset();
+        if (sharesNothing && log.startOffset() > 0 && ObserverConfig.hasList()) log.empty(0);
+        if (from < committed) setCommitted(Math.min(from, log.endOffset()));
         return true;
     }
 
@@ -174,18 +186,13 @@ public final class ObserverTruncationGuard {
         return log.isCompacted() ? leader.hasRecords(from, leaderEnd) : Optional.of(true);
     }
 
-    /**
-     * Returns the end of the elected log, if an election has given up this log's last records. Otherwise, it returns
-     * Long.MAX_VALUE. An election does not apply if the leader's old records end elsewhere than the elected log, and it
-     * does not end a refusal that such a loss has caused.
-     */
-    private long electedEnd(Leader leader, int sharedEpoch, long leaderEnd, long from) {
+    /** Returns the elections that may have given up this log's last records, unless a later loss has stopped it. */
+    private List<Election> electionsAfterThisLog(Leader leader, long leaderEnd) {
         return ObserverReleases.current().electionsOf(log.partition()).stream()
             .filter(election -> log.lastEpoch() <= election.epoch)
             .filter(election -> election.hasTakenPlace(leader.id(), leader.epoch(), leaderEnd))
-            .filter(election -> election.endsAt(sharedEpoch, leaderEnd) || isStopped() && from >= committed)
             .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
-            .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);
+            .collect(Collectors.toList());
     }
 
     private File file() {

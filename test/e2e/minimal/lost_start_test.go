@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
@@ -60,11 +61,7 @@ func TestReplicasKeepTheSegmentsThatALeaderHasLost(t *testing.T) {
 		c.CommandJSON(c, &report, "status")
 		require.Contains(c, report.Findings.IDs(), status.ID("leader-starts-late"))
 
-		var offsets kadm.Offsets
-		offsets.AddOffset(givenUp, 0, 2, -1)
-		deleted, err := c.Admin.DeleteRecords(c.Context(), offsets)
-		require.NoError(c, err)
-		require.NoError(c, deleted.Error())
+		c.deleteBefore(givenUp, 2)
 		c.requireFollowing(givenUp, logs[givenUp].From(2), 2)
 		require.EqualValues(c, 2, c.logStart(3, givenUp))
 
@@ -73,6 +70,96 @@ func TestReplicasKeepTheSegmentsThatALeaderHasLost(t *testing.T) {
 		c.Restart(1)
 		c.requireFollowing(restored, logs[restored], 1, 2, 3, 4)
 	})
+}
+
+// TestFollowersDeleteOnlyWhatALeaderHasDeleted lets broker 1 lead with a log that starts late, although it has no sign
+// of a loss.
+func TestFollowersDeleteOnlyWhatALeaderHasDeleted(t *testing.T) {
+	tier.Shard(t, "refusal")
+	inBothProfiles(t, func(_ *testing.T, mode versions.Mode, start starter) {
+		const damaged, purged, empty = "damaged", "purged", "empty"
+		c := newGuardedCluster(start(guardedSpec(mode)))
+		c.Create(damaged, []int32{1, 2, 4}, "segment.bytes=1048576", "min.insync.replicas=1")
+		c.Create(purged, []int32{1, 2, 4}, "min.insync.replicas=1")
+		c.Create(empty, []int32{1, 3}, "min.insync.replicas=1")
+		c.writeSegments(damaged, 3)
+		c.AwaitCommitted(4, damaged, 3)
+		c.commit(purged, 0, 10, 4)
+		c.commit(empty, 0, 10, 3)
+
+		// The observer misses a deletion, and must learn of it from a leader that has restarted since.
+		c.Stop(4)
+		c.deleteBefore(purged, 5)
+		c.deleteBefore(empty, 10)
+		c.Stop(1)
+		c.loseFirstSegments(1, damaged, 2)
+		require.NoError(c, os.Remove(filepath.Join(c.ReplicaDir(c, 1, damaged), "leader-epoch-checkpoint")))
+
+		// The last replica of the empty topic loses its log, and uses the deleted offsets again.
+		c.Stop(3)
+		require.NoError(c, os.RemoveAll(c.ReplicaDir(c, 3, empty)))
+		c.Restart(3)
+		c.AwaitLeader(empty, 3)
+		c.commit(empty, 0, 15, 3)
+
+		c.Restart(1)
+		for topic, follower := range map[string]int32{damaged: 2, purged: 2, empty: 3} {
+			c.AwaitISR(topic, 1, follower)
+			require.NoError(c, c.ElectPreferred(topic))
+			c.AwaitLeader(topic, 1)
+		}
+		c.Restart(4)
+		c.commit(damaged, 3, 4, 2, 4)
+		c.commit(purged, 10, 11, 4)
+		c.commit(empty, 15, 16, 3)
+
+		require.Zero(c, c.logStart(2, damaged))
+		require.Zero(c, c.logStart(4, damaged))
+		require.EqualValues(c, 5, c.logStart(4, purged))
+		require.Zero(c, c.logStart(3, empty))
+		require.Equal(c, c.log(c, 3, empty), c.log(c, 1, empty))
+	})
+}
+
+// TestReplicasThatStartAfterTheForkCopyTheRestoredLog restores records at offsets that the other replicas have reused,
+// and then deleted.
+func TestReplicasThatStartAfterTheForkCopyTheRestoredLog(t *testing.T) {
+	tier.Shard(t, "stopped")
+	inBothModes(t, func(t *testing.T, mode versions.Mode) {
+		const topic = "purged"
+		c := newGuardedCluster(framework.StartMinimal(t, guardedSpec(mode)))
+		c.Create(topic, []int32{1, 2, 4}, "min.insync.replicas=1")
+		kept := c.commit(topic, 0, 20, 4)
+		c.Kill(1, 2)
+		c.loseFrom(10, topic, 1, 2)
+		c.Converge()
+		c.Restart(1, 2)
+		c.requireKept(topic, kept, 10, 4)
+		c.AwaitISR(topic, 1, 2)
+		c.commit(topic, 10, 30, 1, 2)
+		c.deleteBefore(topic, 25)
+
+		c.Stop(1, 2)
+		c.Command(exit.Done, "elect", topic, "--fenced", "--yes")
+		c.Restart(1, 2)
+		c.requireFollowing(topic, kept, 1, 2, 4)
+
+		c.Kill(1) // before Kafka's next checkpoint of the log start offsets
+		c.Converge()
+		c.Restart(1)
+		c.AwaitISR(topic, 1, 2, 4)
+		for _, broker := range []int32{1, 2, 4} {
+			require.Zero(c, c.logStart(broker, topic), "the start on broker %d", broker)
+		}
+	})
+}
+
+func (c guardedCluster) deleteBefore(topic string, offset int64) {
+	var offsets kadm.Offsets
+	offsets.AddOffset(topic, 0, offset, -1)
+	deleted, err := c.Admin.DeleteRecords(c.Context(), offsets)
+	require.NoError(c, err)
+	require.NoError(c, deleted.Error())
 }
 
 // writeSegments writes records that are so large that each gets a segment of its own.

@@ -21,6 +21,7 @@ import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEnd
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverOldCopy;
 import org.apache.kafka.server.ResultWithPartitions;
+import org.apache.kafka.storage.internals.log.LogStartOffsetIncrementReason;
 
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -157,6 +158,17 @@ public class TruncationTest extends PartitionFixture {
         partition().truncateFullyAndStartAt(11, false, Optional.empty());
         truncate();
         assertEquals(0, logEnd());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"7, 0", "10, 0", "11, 11"})
+    public void aLogThatSharesNoRecordWithTheLeaderStartsOver(long leaderEnd, long logEnd) {
+        observeTwoEpochs(Map.of());
+        partition().localLogOrException().maybeIncrementLogStartOffset(10, LogStartOffsetIncrementReason.SegmentDeletion);
+        appendAsFollower(11, 3);
+        decide("accepted", "101:ID:0:4");
+        diverge(leaderEnd > 10 ? 3 : 1, leaderEnd);
+        assertEquals(logEnd, logEnd());
     }
 
     @Test
@@ -331,6 +343,19 @@ public class TruncationTest extends PartitionFixture {
         follow(5, 102);
         diverge(3, 11);
         assertFalse(isStopped());
+        assertEquals(11, logEnd());
+    }
+
+    @Test
+    public void anUncommittedRecordDoesNotReleaseTheCommittedOnesBeforeIt() {
+        observeTwoEpochs(Map.of());
+        appendAsFollower(11, 4);
+        diverge(1, 5);
+        decide("elected", "ID/0:4:11@3");
+        follow(6, 102);
+        diverge(3, 50);
+        diverge(1, 10);
+        assertTrue(isStopped());
         assertEquals(11, logEnd());
     }
 
