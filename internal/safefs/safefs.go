@@ -61,6 +61,15 @@ func ReadFollowing(path string, limit int64) ([]byte, error) {
 	return readAndClose(f, limit)
 }
 
+// ReadStream is like [ReadFollowing] for a path that the user has chosen, and that can also be a pipe.
+func ReadStream(path string, limit int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return readAndClose(f, limit)
+}
+
 // Digest returns the hexadecimal SHA-256 and the size in bytes of a file that [OpenFollowing] accepts.
 func Digest(path string) (digest string, size int64, err error) {
 	f, err := OpenFollowing(path)

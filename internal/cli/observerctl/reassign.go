@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/text/encoding"
 
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/cluster/layout"
@@ -35,7 +35,7 @@ kafka-reassign-partitions, or placement constraints for the given topics:
    "observers": [{"count": 1, "constraints": {"rack": "c"}}]}
 
 Constraints are stored as the topics' layout (see 'observerctl protect'). The optional field
-observerPromotionPolicy sets the topics' promotion policy, which requires the full profile.
+observerPromotionPolicy sets the topics' promotion policy. With the minimal profile, it must match the cluster's.
 
 If you interrupt the command, Kafka continues the reassignment. You can then run the command again to finish, or
 use --cancel. Canceling does not remove observers that were already added.
@@ -123,7 +123,7 @@ func readPlacement(args []string) (*layout.File, []string, error) {
 		return nil, nil, errors.New("specify a file with assignments or constraints; see 'observerctl reassign --help'")
 	}
 
-	text, err := os.ReadFile(args[0])
+	text, err := textutil.ReadFile(args[0], layout.MaxFileBytes, encoding.Nop)
 	if err != nil {
 		return nil, nil, err
 	}

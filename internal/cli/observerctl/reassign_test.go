@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding/unicode"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
@@ -64,7 +66,7 @@ func TestReassignCancelLeavesAddedObservers(t *testing.T) {
 
 func TestReassignRemovesObserverOnlyOnceItsSuccessorHasCaughtUp(t *testing.T) {
 	ctltest.WithIncident(t, fakekafka.Spec{}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
-		line := "reassign " + c.File(`{"partitions":[{"topic":"orders","replicas":[1,2,3,5]}]}`)
+		line := "reassign " + c.File(`{"partitions":[{"topic":"orders","partition":0,"replicas":[1,2,3,5]}]}`)
 		c.Pause(5)
 		c.Run(exit.Failed, line, "not catching up")
 		c.RequireReplicas("orders", 1, 2, 3, 5, 4)
@@ -109,8 +111,27 @@ func TestReassignFiles(t *testing.T) {
 		assert.Equal(t, "under-min-isr", c.Defaults()["observer.topic.orders.promotion"])
 		c.RunReadOnly(exit.Done, placement("under-min-isr"))
 
-		c.Run(exit.Done, "reassign "+c.File(`{"partitions":[{"topic":"orders","replicas":[4,2,1,3]}]}`), "moved to the end")
+		observerFirst := c.File(`{"partitions":[{"topic":"orders","partition":0,"replicas":[4,2,1,3]}]}`)
+		c.Run(exit.Done, "reassign "+observerFirst, "moved to the end")
 		c.RequireReplicas("orders", 2, 1, 3, 4)
+	})
+}
+
+func TestReassignReadsFilesAsPeopleSaveThem(t *testing.T) {
+	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 2, ctltest.OneObserver, func(c *ctltest.Incident) {
+		assignment := func(fields string) string { return `{"partitions":[{"topic":"orders",` + fields + `}]}` }
+		c.RunReadOnly(exit.Usage, "reassign "+c.File(assignment(`"replicas":[3,2,1,4]`)))
+		c.RunReadOnly(exit.Usage, "reassign "+c.File(assignment(`"partition":1,"replicas":[3,2,1,4],"observers":[3]`)))
+
+		text := assignment(`"partition":1,"replicas":[3,2,1,4],"observers":[4]`)
+		text, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String(text)
+		require.NoError(t, err)
+		c.Run(exit.Done, "reassign "+c.File(text))
+		require.Equal(t, []int32{3, 2, 1, 4}, c.Partition("orders", 1).Replicas)
+
+		placement := c.File(`{"replicas":[{"count":3}],"observers":[{"count":1}],"observerPromotionPolicy":"under-min-isr"}`)
+		c.Perform(c.Advised(exit.Refused, "reassign "+placement+" orders").Error.Suggested[0])
+		c.Run(exit.Done, "reassign "+placement+" orders")
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/google/renameio/v2"
 	"github.com/samber/lo"
+	"golang.org/x/text/encoding"
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/auth"
@@ -57,9 +58,11 @@ func Path() (string, error) {
 	return filepath.Join(dir, "observer-patch", "config.yaml"), nil
 }
 
+const maxFileBytes = 1 << 20
+
 // Read parses a contexts file. A missing file is empty; unknown fields are errors.
 func Read(path string) (*File, error) {
-	text, err := os.ReadFile(path)
+	text, err := textutil.ReadFile(path, maxFileBytes, encoding.Nop)
 	if errors.Is(err, os.ErrNotExist) {
 		return &File{}, nil
 	}

@@ -2,13 +2,18 @@ package layout
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
+
+	"observer-patch/internal/textutil"
 )
+
+// MaxFileBytes limits a [File]. It is enough for a million assignments.
+const MaxFileBytes = 256 << 20
 
 // File is the input of the reassign command, in one of two JSON formats. The format of kafka-reassign-partitions sets
 // Partitions. The placement constraints of multi-region clusters set Replicas and Observers.
@@ -26,9 +31,12 @@ func (f *File) Shape() Shape { return Shape{Replicas: f.Replicas, Observers: f.O
 
 // Assignment lists the brokers of a partition, the preferred leader first.
 type Assignment struct {
-	Topic     string   `json:"topic"`
-	Partition int32    `json:"partition"`
-	Replicas  []int32  `json:"replicas"`
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Replicas  []int32 `json:"replicas"`
+	// Observers repeats which of the replicas are on the observer list, as the files of multi-region clusters do. It is
+	// nil if the file does not say.
+	Observers []int32  `json:"observers,omitempty"`
 	LogDirs   []string `json:"log_dirs,omitempty"`
 }
 
@@ -37,60 +45,105 @@ func (a Assignment) String() string { return fmt.Sprintf("%s-%d", a.Topic, a.Par
 
 // ParseFile decodes and validates a JSON file. Unknown fields are errors, so that no misspelled constraint is ignored.
 func ParseFile(text []byte) (*File, error) {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
+		return nil, fmt.Errorf("line %d: %w", textutil.LineAt(text, max(int(syntax.Offset)-1, 0)), syntax)
+	}
+
 	var f File
-	dec := json.NewDecoder(bytes.NewReader(text))
-	dec.DisallowUnknownFields()
-	if err := decodeOnlyObject(dec, &f); err != nil {
-		line := 1 + bytes.Count(text[:min(dec.InputOffset(), int64(len(text)))], []byte("\n"))
-		return nil, fmt.Errorf("line %d: %s", line, strings.TrimPrefix(err.Error(), "json: "))
+	written := struct {
+		*File
+		Partitions []json.RawMessage `json:"partitions"`
+	}{File: &f}
+	if err := decodeStrictly(text, &written); err != nil {
+		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+			return nil, fmt.Errorf("line %d: %s", textutil.LineAt(text, int(mismatch.Offset)), describe(err))
+		}
+		return nil, errors.New(describe(err))
 	}
-	if len(f.Partitions) > 0 {
-		return &f, f.checkPartitions()
-	}
-	if len(f.Replicas) == 0 {
+
+	switch {
+	case len(written.Partitions) > 0 && len(f.Replicas)+len(f.Observers) > 0:
+		return nil, errors.New(`"partitions" and placement constraints belong in different files`)
+	case len(written.Partitions) > 0:
+		return &f, f.addAssignments(text, written.Partitions)
+	case len(f.Replicas) == 0:
 		return nil, errors.New(
 			`expected "partitions" (as for kafka-reassign-partitions) or "replicas" (placement constraints)`)
 	}
 
 	for _, c := range slices.Concat(f.Replicas, f.Observers) {
 		if c.Count < 1 {
-			return nil, fmt.Errorf("count %d: expected 1 or more", c.Count)
+			return nil, fmt.Errorf(`each constraint needs a "count" of 1 or more, but one has none, or count %d`, c.Count)
 		}
 	}
 	return &f, nil
 }
 
-// decodeOnlyObject decodes one JSON object, and fails if anything follows it.
-func decodeOnlyObject(dec *json.Decoder, f *File) error {
-	if err := dec.Decode(f); err != nil {
-		return err
+func decodeStrictly(text []byte, into any) error {
+	dec := json.NewDecoder(bytes.NewReader(text))
+	dec.DisallowUnknownFields()
+	return dec.Decode(into)
+}
+
+// describe formats a decoding error without the names of Go's types.
+func describe(err error) string {
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		field := mismatch.Field[strings.LastIndex(mismatch.Field, ".")+1:]
+		return fmt.Sprintf("unexpected %s in %q", mismatch.Value, cmp.Or(field, "the file"))
 	}
-	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return errors.New("expected one JSON object")
+	return strings.TrimPrefix(err.Error(), "json: ")
+}
+
+// addAssignments parses the entries of "partitions", which are parts of text.
+func (f *File) addAssignments(text []byte, entries []json.RawMessage) error {
+	seen := map[string]bool{}
+	end := 0
+	for _, entry := range entries {
+		start := end + bytes.Index(text[end:], entry)
+		end = start + len(entry)
+
+		a, err := parseAssignment(entry)
+		if err == nil && seen[a.String()] {
+			err = fmt.Errorf("%s is listed twice", a)
+		}
+		if err != nil {
+			return fmt.Errorf("line %d: %s", textutil.LineAt(text, start), describe(err))
+		}
+		seen[a.String()] = true
+		f.Partitions = append(f.Partitions, a)
 	}
 	return nil
 }
 
-func (f *File) checkPartitions() error {
-	if len(f.Replicas)+len(f.Observers) > 0 {
-		return errors.New(`"partitions" and placement constraints belong in different files`)
+func parseAssignment(entry []byte) (a Assignment, err error) {
+	// The decoder would take a missing number, or null, for 0.
+	written := struct {
+		*Assignment
+		Partition *int32   `json:"partition"`
+		Replicas  []*int32 `json:"replicas"`
+	}{Assignment: &a}
+	if err := decodeStrictly(entry, &written); err != nil {
+		return a, err
+	}
+	if a.Topic == "" || written.Partition == nil || *written.Partition < 0 {
+		return a, errors.New(`expected a topic in "topic", and a number from 0 in "partition"`)
 	}
 
-	seen := map[string]bool{}
-	for _, a := range f.Partitions {
-		sorted := slices.Sorted(slices.Values(a.Replicas))
-		switch {
-		case a.Topic == "" || a.Partition < 0:
-			return fmt.Errorf("partition %q: expected a topic and a number", a)
-		case seen[a.String()]:
-			return fmt.Errorf("%s is listed twice", a)
-		case len(sorted) == 0 || sorted[0] < 0 || len(slices.Compact(sorted)) < len(a.Replicas):
-			return fmt.Errorf("%s: replicas %v: expected ids of different brokers", a, a.Replicas)
-		case slices.ContainsFunc(a.LogDirs, func(dir string) bool { return dir != "any" }):
-			return fmt.Errorf(
-				"%s: log_dirs %q: only \"any\" is supported; move logs between disks with kafka-reassign-partitions", a, a.LogDirs)
+	a.Partition = *written.Partition
+	for _, id := range written.Replicas {
+		if id == nil {
+			return a, fmt.Errorf(`%s: "replicas" contains null`, a)
 		}
-		seen[a.String()] = true
+		a.Replicas = append(a.Replicas, *id)
 	}
-	return nil
+
+	sorted := slices.Sorted(slices.Values(a.Replicas))
+	switch {
+	case len(sorted) == 0 || sorted[0] < 0 || len(slices.Compact(sorted)) < len(a.Replicas):
+		return a, fmt.Errorf("%s: replicas %v: expected ids of different brokers", a, a.Replicas)
+	case slices.ContainsFunc(a.LogDirs, func(dir string) bool { return dir != "any" }):
+		return a, fmt.Errorf(
+			"%s: log_dirs %q: only \"any\" is supported; move logs between disks with kafka-reassign-partitions", a, a.LogDirs)
+	}
+	return a, nil
 }

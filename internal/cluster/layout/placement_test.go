@@ -21,16 +21,32 @@ func parse(t *testing.T, text string) Shape {
 	return f.Shape()
 }
 
+// assignments returns a file whose second entry, on line 3, has the given fields besides its topic.
+func assignments(fields string) string {
+	return `{"partitions":[
+		{"topic":"t","partition":0,"replicas":[1]},
+		{"topic":"t",` + fields + `}]}`
+}
+
 func TestParseErrors(t *testing.T) {
 	tests := []struct {
 		name string
 		text string
 		want string
 	}{
-		{name: "an empty file", text: ``, want: "EOF"},
+		{name: "an empty file", text: ``, want: "line 1: unexpected end"},
 		{name: "neither kind of document", text: `{"version":1}`, want: `expected "partitions"`},
-		{name: "a misspelled field", text: "{\n\"version\":1,\n\"replica\":[]}", want: `line 3: unknown field "replica"`},
-		{name: "trailing data", text: `{"replicas":[{"count":1}]} 1`, want: "one JSON object"},
+		{name: "a misspelled field", text: "{\n\"version\":1,\n\"replica\":[]}", want: `unknown field "replica"`},
+		{name: "trailing data", text: `{"replicas":[{"count":1}]} 1`, want: "after top-level value"},
+		{name: "a trailing comma", text: "{\"partitions\":[\n{},\n{},\n]}", want: "line 4: invalid character ']'"},
+		{name: "a quoted number", text: "{\n\"version\":\"1\"}", want: `line 2: unexpected string in "version"`},
+		{name: "a list instead of an object", text: `[]`, want: "unexpected array"},
+		{name: "no partition", text: assignments(`"replicas":[1]`), want: "line 3: expected a topic"},
+		{name: "a null partition", text: assignments(`"partition":null,"replicas":[1]`), want: "line 3: expected a topic"},
+		{name: "a quoted partition", text: assignments(`"partition":"1"`), want: `line 3: unexpected string in "partition"`},
+		{name: "a null broker", text: assignments(`"partition":1,"replicas":[1,null]`), want: "line 3: t-1"},
+		{name: "a misspelled field of an entry", text: assignments(`"partiton":1`), want: `line 3: unknown field "partiton"`},
+		{name: "no count", text: `{"replicas":[{"constraints":{"rack":"a"}}]}`, want: `needs a "count"`},
 		{name: "no replicas", text: `{"replicas":[{"count":0}]}`, want: "count 0"},
 		{
 			name: "an unsupported constraint",
@@ -66,7 +82,7 @@ func TestParseErrors(t *testing.T) {
 		},
 		{
 			name: "a repeated partition",
-			text: `{"partitions":[{"topic":"t","replicas":[1]},{"topic":"t","replicas":[2]}]}`,
+			text: assignments(`"partition":0,"replicas":[2]`),
 			want: "t-0 is listed twice",
 		},
 		{

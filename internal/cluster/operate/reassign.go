@@ -110,7 +110,14 @@ func PlanReassignment(s *kafka.Snapshot, f *layout.File) (Reassignment, error) {
 
 	var reordered []string
 	for i, a := range assignments {
-		if to := planner.Pool(a.Topic).ObserversLast(a.Replicas); !slices.Equal(to, a.Replicas) {
+		pool := planner.Pool(a.Topic)
+		to := pool.ObserversLast(a.Replicas)
+		listed := to[pool.Count(to).Full:]
+		if a.Observers != nil && !(lo.Every(listed, a.Observers) && lo.Every(a.Observers, listed)) {
+			return r, errkind.Invalid.Errorf(`%s: "observers" is %v, but the observer list makes it %v; correct the file, `+
+				"or change the list with 'observerctl demote' or 'observerctl promote'", a, a.Observers, listed)
+		}
+		if !slices.Equal(to, a.Replicas) {
 			assignments[i].Replicas = to
 			reordered = append(reordered, a.String())
 		}
@@ -183,12 +190,16 @@ func (r *Reassignment) setPolicy(s *kafka.Snapshot, name string) error {
 	}
 
 	topics := lo.Filter(r.Topics, func(topic string, _ int) bool { return s.Observers.Of(topic).Promotion != policy })
+	argument := cmp.Or(map[kafka.Policy]string{kafka.UnderMinISR: "on", kafka.Manual: "off"}[policy], string(policy))
+	setDefault := advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: argument}}
 	switch {
 	case len(topics) == 0:
-	case len(s.MinimalBrokers()) > 0:
+	case len(s.MinimalBrokers()) > 0 && policy == kafka.UnderReplicated:
 		return CheckFullPatch(s)
+	case len(s.MinimalBrokers()) > 0:
+		return advice.Refusef("observerPromotionPolicy %s differs from the policy of the cluster, which all topics share "+
+			"with the minimal profile; run %s first, or remove the field", name, setDefault)
 	case s.Observers.ZooKeeper:
-		setDefault := advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: string(policy)}}
 		r.Notes = append(r.Notes, fmt.Sprintf("observerPromotionPolicy is not applied: with ZooKeeper, all topics share "+
 			"one policy. Set it with %s.", setDefault))
 	default:

@@ -102,14 +102,12 @@ var commonKeys = []string{
 	"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.type",
 }
 
-// warnOfMistakes warns of a byte order mark, misspelled keys and unresolved references. It does not list all unknown
-// keys, because after a missing line continuation, part of a secret is parsed as a key.
+// warnOfMistakes warns of misspelled keys and unresolved references. It does not list all unknown keys,
+// because after a missing line continuation, part of a secret is parsed as a key.
 func (p Properties) warnOfMistakes(warn func(string)) {
 	for _, key := range slices.Sorted(maps.Keys(p.values)) {
 		near, found := textutil.Nearest(key, commonKeys)
 		switch {
-		case strings.HasPrefix(key, "\u00ef\u00bb\u00bf"):
-			warn("ignoring the first line, as Java does: it starts with a byte order mark")
 		case found && !p.has(near):
 			warn(fmt.Sprintf("ignoring unknown key %s; did you mean %s?", key, near))
 		case key == near && variable.MatchString(p.values[key]):

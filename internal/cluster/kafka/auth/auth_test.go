@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/text/encoding/unicode"
 )
 
 func TestOptionsRejectUnsupportedSecurity(t *testing.T) {
@@ -115,14 +116,41 @@ func TestErrorsOmitPasswords(t *testing.T) {
 	}
 }
 
+func TestAFileThatMeansToUseTLSIsNeverReadAsPlaintext(t *testing.T) {
+	refused := map[string]string{
+		"a misspelled key":      "security.protocl=SSL",
+		"a prefix":              "spring.kafka.security.protocol = SASL_SSL\r\n",
+		"environment variables": "KAFKA_BOOTSTRAP_SERVERS=kafka:9093",
+		"a shell script":        "export SECURITY_PROTOCOL='SSL'",
+		"YAML":                  "  protocol: ssl",
+		"JSON":                  `{"security.protocol": "SASL_PLAINTEXT"}`,
+	}
+	for name, line := range refused {
+		t.Run(name, func(t *testing.T) {
+			_, err := configure(t, "# security.protocol=SSL\n\n"+line)
+			require.ErrorContains(t, err, "line 3")
+		})
+	}
+
+	for _, text := range []string{"", "client.id=no-ssl", "producer.security.protocol=SSL\nsecurity.protocol=PLAINTEXT"} {
+		_, err := configure(t, text)
+		require.NoError(t, err, text)
+	}
+	utf16, err := unicode.UTF16(unicode.LittleEndian, unicode.UseBOM).NewEncoder().String("security.protocol=typo")
+	require.NoError(t, err)
+	for _, text := range []string{utf16, "\ufeffsecurity.protocol=typo"} {
+		_, err := configure(t, text)
+		require.ErrorContains(t, err, "security.protocol=typo")
+	}
+}
+
 func TestWarnings(t *testing.T) {
 	tests := []struct {
 		name       string
 		properties string
 		want       string
 	}{
-		{name: "a misspelled key", properties: "security.protocl=SSL", want: "did you mean security.protocol"},
-		{name: "a byte order mark", properties: "\ufeffsecurity.protocol=SSL", want: "byte order mark"},
+		{name: "a misspelled key", properties: "sasl.mechansm=PLAIN", want: "did you mean sasl.mechanism"},
 		{name: "a reference without a provider", properties: "ssl.key.password=${env:A}", want: "unresolved"},
 		{
 			name:       "no check of host names",

@@ -40,8 +40,11 @@ func newKerberos(p, login Properties) (sasl.Mechanism, error) {
 	}
 
 	path := cmp.Or(systemProperties().Get("java.security.krb5.conf"), os.Getenv("KRB5_CONFIG"), "/etc/krb5.conf")
-	var err error
-	k.config, err = config.Load(path)
+	text, err := readText(path)
+	if err != nil {
+		return nil, err
+	}
+	k.config, err = config.NewFromString(string(text))
 	_, onlyUnsupported := errors.AsType[config.UnsupportedDirective](err)
 	if err != nil && !onlyUnsupported {
 		return nil, fmt.Errorf("%s: %w", path, err)
@@ -85,7 +88,7 @@ func (k *kerberos) newClient() (*client.Client, error) {
 	}
 
 	path := kerberosPath(cmp.Or(k.login.Get("keyTab"), k.config.LibDefaults.DefaultKeytabName))
-	data, err := os.ReadFile(path)
+	data, err := readBinary(path)
 	if err != nil {
 		return nil, fmt.Errorf("keyTab: %s", err.Error())
 	}

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -94,7 +93,7 @@ func retrievedTokens(p, login Properties, warn func(string)) (tokenSource, error
 // fileTokens reads the file every time, because another process rotates it.
 func fileTokens(path string) tokenSource {
 	return func(context.Context) (string, error) {
-		data, err := os.ReadFile(path)
+		data, err := readText(path)
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", Redact(path), withoutPath(err))
 		}

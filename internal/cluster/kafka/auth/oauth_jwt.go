@@ -94,7 +94,7 @@ func assertions(p Properties) (tokenSource, error) {
 	}
 
 	if p.has(prefix + "template.file") {
-		data, err := p.readFile(prefix + "template.file")
+		data, err := p.readFile(prefix+"template.file", readText)
 		if err != nil {
 			return nil, err
 		}
@@ -106,7 +106,7 @@ func assertions(p Properties) (tokenSource, error) {
 	template.Header["alg"] = algorithm
 	template.Header["typ"] = "JWT"
 	return func(context.Context) (string, error) {
-		text, err := p.readFile(prefix + "private.key.file")
+		text, err := p.readFile(prefix+"private.key.file", readText)
 		if err != nil {
 			return "", err
 		}

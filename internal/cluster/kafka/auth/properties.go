@@ -1,15 +1,19 @@
 package auth
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
-	"io/fs"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/samber/lo"
+	"golang.org/x/text/encoding/charmap"
+
 	"observer-patch/internal/cluster/kafka/auth/javaconf"
+	"observer-patch/internal/textutil"
 )
 
 // Properties is the content of a client.properties. The zero value is an empty file.
@@ -19,16 +23,16 @@ type Properties struct {
 	path    string            // empty unless the file can be read again
 }
 
-// Load reads a client.properties in ISO 8859-1, as Kafka's scripts do, and applies its config providers. Errors include
-// the file's path.
+// Load reads a client.properties, and applies its config providers. Without a byte order mark, the file is in
+// ISO 8859-1, as for Kafka's scripts. Errors include the file's path.
 func Load(path string) (Properties, error) {
-	data, err := os.ReadFile(path)
+	text, err := textutil.ReadFile(path, maxFileBytes, charmap.ISO8859_1)
 	if err != nil {
 		return Properties{}, err
 	}
 
-	written, err := javaconf.ReadProperties(data)
-	if err != nil {
+	written, err := javaconf.ParseProperties(string(text))
+	if err := cmp.Or(err, checkNotPlaintextByMistake(text, written)); err != nil {
 		return Properties{}, fmt.Errorf("%s: %w", path, err)
 	}
 
@@ -40,6 +44,28 @@ func Load(path string) (Properties, error) {
 		p.path = path
 	}
 	return p, nil
+}
+
+var (
+	environmentLine = regexp.MustCompile(`(?m)^[ \t]*(?:export +)?KAFKA_\w+=`)
+	protocolLine    = regexp.MustCompile(`(?mi)^[ \t]*[^#!\s].*[=: \t"'](SSL|SASL_SSL|SASL_PLAINTEXT)["',;} \t\r]*$`)
+)
+
+// checkNotPlaintextByMistake refuses a file that sets no security.protocol, but was probably meant to. The key may be
+// misspelled or have a prefix, or the file may have another format.
+func checkNotPlaintextByMistake(text []byte, written map[string]string) error {
+	if lo.HasKey(written, "security.protocol") {
+		return nil
+	}
+	if at := environmentLine.FindIndex(text); at != nil {
+		return fmt.Errorf("line %d sets an environment variable; write Kafka's own keys, such as "+
+			"security.protocol=SSL instead of KAFKA_SECURITY_PROTOCOL=SSL", textutil.LineAt(text, at[0]))
+	}
+	if at := protocolLine.FindSubmatchIndex(text); at != nil {
+		return fmt.Errorf("line %d mentions %s, but the key security.protocol is not set; write security.protocol=%[2]s, "+
+			"or security.protocol=PLAINTEXT to connect without it", textutil.LineAt(text, at[0]), text[at[2]:at[3]])
+	}
+	return nil
 }
 
 // Get returns the value of key, trimmed as by Kafka's ConfigDef, or "" if it is not set.
@@ -126,22 +152,6 @@ func Redact(value string) string {
 		return value
 	}
 	return value[:end] + "..."
-}
-
-// readFile reads the file whose path is the value of key.
-func (p Properties) readFile(key string) ([]byte, error) {
-	data, err := os.ReadFile(p.Get(key))
-	if err != nil {
-		return nil, p.errorf(key, "%v", withoutPath(err))
-	}
-	return data, nil
-}
-
-func withoutPath(err error) error {
-	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
-		return pathErr.Err
-	}
-	return err
 }
 
 // systemProperties returns the -D options that a JVM started by Kafka's scripts would have. The last one wins.

@@ -102,7 +102,7 @@ func restrictPaths(p Properties, key string, lookup provider) (provider, error) 
 
 // lookUpInFile implements FileConfigProvider. It reads the file as UTF-8, whereas [Load] uses ISO 8859-1.
 func lookUpInFile(path, key string) (string, bool, error) {
-	data, err := os.ReadFile(path)
+	data, err := readText(path)
 	if err != nil {
 		return "", false, err
 	}
@@ -116,7 +116,7 @@ func lookUpInDirectory(dir, name string) (string, bool, error) {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || strings.Contains(name, "/") {
 		return "", false, nil
 	}
-	data, err := os.ReadFile(path)
+	data, err := readText(path)
 	return string(data), true, err
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"os"
 	"os/user"
 	"regexp"
 	"slices"
@@ -95,7 +94,7 @@ var systemReference = regexp.MustCompile(`\$\{[^{}]+\}`)
 
 // readJAASFile returns the modules of the KafkaClient section, with ${system.property} references expanded.
 func readJAASFile(path string) ([]javaconf.LoginModule, error) {
-	text, err := os.ReadFile(path)
+	text, err := readText(path)
 	if err != nil {
 		return nil, withoutPath(err)
 	}

@@ -19,7 +19,7 @@ func loadTrustAnchors(p Properties) (*x509.CertPool, error) {
 	store, err := loadStore(p, source, "ssl.truststore.certificates", keystore.ParsePEMCertificates)
 	if system := systemProperties(); err == nil && store == nil && system.has("javax.net.ssl.trustStore") {
 		source = "javax.net.ssl.trustStore"
-		store, err = readStore(system, source, func(data []byte) (*keystore.Store, error) {
+		store, err = readStore(system, source, readBinary, func(data []byte) (*keystore.Store, error) {
 			return keystore.Parse(data, system.optional("javax.net.ssl.trustStorePassword"))
 		})
 	}
@@ -89,18 +89,22 @@ func loadStore(
 	case !p.has(location):
 		return nil, nil
 	case isPEM:
-		return readStore(p, location, func(data []byte) (*keystore.Store, error) { return parsePEM(string(data)) })
+		return readStore(p, location, readText, func(data []byte) (*keystore.Store, error) {
+			return parsePEM(string(data))
+		})
 	case p.has(kind) && !slices.Contains([]string{"JKS", "PKCS12", "JCEKS"}, strings.ToUpper(p.Get(kind))):
 		return nil, p.errorf(kind, "expected JKS, PKCS12 or PEM; other types need a Java security provider")
 	}
 
-	return readStore(p, location, func(data []byte) (*keystore.Store, error) {
+	return readStore(p, location, readBinary, func(data []byte) (*keystore.Store, error) {
 		return keystore.Parse(data, p.optional(password))
 	})
 }
 
-func readStore(p Properties, key string, parse func([]byte) (*keystore.Store, error)) (*keystore.Store, error) {
-	data, err := p.readFile(key)
+type storeParser func([]byte) (*keystore.Store, error)
+
+func readStore(p Properties, key string, read reader, parse storeParser) (*keystore.Store, error) {
+	data, err := p.readFile(key, read)
 	if err != nil {
 		return nil, err
 	}

@@ -1,0 +1,36 @@
+package textutil
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"observer-patch/internal/safefs"
+)
+
+// ReadFile returns the text of a file that a person has written, in UTF-8. The file can be a pipe. A byte order mark
+// selects UTF-8 or UTF-16, and a file without one has the given encoding. More than limit bytes are an error.
+func ReadFile(path string, limit int64, withoutMark encoding.Encoding) ([]byte, error) {
+	content, err := safefs.ReadStream(path, limit)
+	if err != nil {
+		return nil, err
+	}
+
+	text, _, err := transform.Bytes(unicode.BOMOverride(withoutMark.NewDecoder()), content)
+	if err == nil && bytes.IndexByte(text, 0) >= 0 {
+		err = errors.New("it contains NUL bytes, as UTF-16 without a byte order mark does; save it as UTF-8")
+	}
+	if err != nil {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
+	}
+	return text, nil
+}
+
+// LineAt returns the number of the line that contains the byte at offset. The first line is 1.
+func LineAt(text []byte, offset int) int {
+	return 1 + bytes.Count(text[:min(offset, len(text))], []byte("\n"))
+}
