@@ -34,9 +34,16 @@ anchors:
   older:
   - {releases: "<4", from: Option(leaderLog.leaderEpochCache), to: leaderLog.leaderEpochCache}
   - {releases: "<3.8", from: AsyncFlush, to: ""}
-- hunk: empty-log
+- hunk: empty-log/declare
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
+  older: [{releases: "<4", from: "&& guardsStart", to: "&& interBrokerProtocolVersion.isTruncationOnFetchSupported && guardsStart"}]
+- hunk: empty-log
+  at: "val logReadInfo = readFromLocalLog(localLog)"
+  replace: readFromLocalLog(localLog)
+- hunk: empty-log/checkpoint
+  at: "logManager.truncateTo("
+  replace: "logManager.truncateTo(Map(topicPartition -> offset), isFuture = isFuture)"
 - hunk: move-files
   at: "if (log.exists(_.logEndOffset == futurePartitionLog.logEndOffset))"
   replace: log.exists(_.logEndOffset == futurePartitionLog.logEndOffset)

@@ -10,8 +10,6 @@ anchors:
   after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
 - hunk: lost-start
   after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
-- hunk: empty-log
-  before: "override def doWork("
 - hunk: divergence
   before: "override def doWork("
   older:

@@ -22,6 +22,8 @@ anchors:
   after: 'scheduler.schedule("isr-expiration"'
 - hunk: lost-start
   after: 'scheduler.schedule("isr-expiration"'
+- hunk: refusal
+  before: "def startup("
 - hunk: set-aside/declare
   before: "def startup("
   older: [{releases: "<4.1", from: logDirs.asScala, to: logDirs}]

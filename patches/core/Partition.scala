@@ -98,14 +98,12 @@ if (isObserver(replica.brokerId) && partitionState.isr.contains(replica.brokerId
 UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.maximalIsr.contains(replica.brokerId))
 // endregion
 
-// region start-over: empties a log, and keeps its old segments until it has been copied again
+// region start-over: empties a compacted log, and keeps its old segments until it has been copied again
 val observerOldCopy = new ObserverOldCopy
 
 private def startOver(end: Long): Unit = observerOldCopy.synchronized {
-  val startedLate = localLogOrException.logStartOffset > 0
   observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch)
-  truncateFullyAndStartAt(0, isFuture = false)
-  if (startedLate) logManager.checkpointLogStartOffsets() // after a crash, the old start would apply to the new records
+  checkpointIfLowered(truncateFullyAndStartAt(0, isFuture = false))
 }
 
 def deleteOldCopy(): Unit = log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch))
@@ -140,7 +138,8 @@ private val observerLogStart = new ObserverLogStart
 private def guardsStart(log: UnifiedLog): Boolean =
   hasObserverList && !log.remoteLogEnabled() && !log.config.uncleanLeaderElectionEnable
 
-def onLeadersStart(log: UnifiedLog, start: Long): Unit = if (guardsStart(log)) observerLogStart.onLeadersStart(log.dir, start)
+def onLeadersStart(log: UnifiedLog, start: Long): Unit =
+  if (guardsStart(log)) observerLogStart.onLeadersStart(log.dir, start, log.logStartOffset)
 
 /** The offset at which the log should start. */
 private def intendedStart(log: UnifiedLog, start: Long): Long =
@@ -182,10 +181,33 @@ if (guardsStart(leaderLog)) observerLogStart.onDeleted(leaderLog.dir, convertedO
 if (lostStart.isDefined) Option(leaderLog.leaderEpochCache).foreach(_.truncateFromStartAsyncFlush(convertedOffset))
 // endregion
 
-// region empty-log: such a log has no leader epoch after a restart
-def hasDeletedAllRecords: Boolean =
-  log.exists(log => log.logStartOffset > 0 && log.logStartOffset == log.logEndOffset && guardsStart(log))
+// region empty-log/declare: an empty log has no epoch, so Kafka cannot tell that this leader has other records below it
+private def wouldSkipRecords(log: UnifiedLog, replicaId: Int, fetch: FetchRequest.PartitionData): Boolean =
+  !fetch.lastFetchedEpoch.isPresent && fetch.fetchOffset == fetch.logStartOffset && fetch.fetchOffset > log.logStartOffset &&
+    !partitionState.maximalIsr.contains(replicaId) && guardsStart(log) // an ISR member must stay ready to lead
 
+private def divergeAtStart(log: UnifiedLog, fetchOffset: Long): LogReadInfo = {
+  val start = new FetchResponseData.EpochEndOffset().setEpoch(0).setEndOffset(log.logStartOffset)
+  new LogReadInfo(FetchDataInfo.empty(fetchOffset), Optional.of(start), log.highWatermark, 0, log.logEndOffset,
+    log.lastStableOffset)
+}
+
+private def checkpointIfLowered(truncate: => Unit): Unit = {
+  val start = log.fold(0L)(_.logStartOffset)
+  truncate
+  if (log.exists(_.logStartOffset < start) && hasObserverList) logManager.checkpointLogStartOffsets()
+}
+
+// endregion
+
+// region empty-log: an empty follower goes back to the start of this log, before it can join the ISR
+if (wouldSkipRecords(localLog, fetchParams.replicaId, fetchPartitionData))
+  divergeAtStart(localLog, fetchPartitionData.fetchOffset)
+else UPSTREAM
+// endregion
+
+// region empty-log/checkpoint: after a crash, Kafka would apply the old start to the new records
+checkpointIfLowered(UPSTREAM)
 // endregion
 
 // region move-files: copy the patch's files before the controller hears of a move, which a restart would then complete

@@ -9,12 +9,6 @@ if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWa
 
 // endregion
 
-// region empty-log: only the partition knows whether it is guarded
-override protected def hasDeletedAllRecords(tp: TopicPartition): Boolean =
-  scala.util.Try(replicaMgr.getPartitionOrException(tp).hasDeletedAllRecords).getOrElse(false)
-
-// endregion
-
 // region lost-start: if this replica is elected, it passes on what its leader has deleted
 partition.onLeadersStart(log, partitionData.logStartOffset)
 // endregion

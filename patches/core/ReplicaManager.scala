@@ -28,6 +28,11 @@ scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach(p
 logManager.checkpointLogStartOffsets()
 // endregion
 
+// region refusal: Kafka starts that thread once the broker has applied its first metadata
+def isStarting: Boolean = !highWatermarkCheckPointThreadStarted.get
+
+// endregion
+
 // region set-aside/declare: a removed replica is reported until an operator deletes its directory
 private def mayHaveLastCopy(dir: File): Boolean =
   new File(dir, "observer-refusal").exists || scala.util.Try(ObserverOldCopy.existsIn(dir)).getOrElse(false)

@@ -20,9 +20,9 @@ public final class ObserverLogStart {
         startAtElection = start;
     }
 
-    /** The offset can be lower than the last one, because an election can bring back an earlier log. */
-    public synchronized void onLeadersStart(File dir, long start) {
-        set(dir, start);
+    /** A deletion is forgotten if an election has brought back an earlier log, and with it a lower start of this one. */
+    public synchronized void onLeadersStart(File dir, long leadersStart, long start) {
+        set(dir, Math.max(leadersStart, Math.min(get(dir), start)));
     }
 
     public synchronized void onDeleted(File dir, long offset) {
@@ -41,7 +41,7 @@ public final class ObserverLogStart {
     }
 
     private void set(File dir, long offset) {
-        if (offset < 0 || offset == get(dir)) return;
+        if (offset == get(dir)) return;
         deleted = offset;
         stored.set(dir, offset);
     }

@@ -12,7 +12,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Keeps the segments of a log that starts over, until it has copied their records again. The leader may have
+ * Keeps the segments of a compacted log that starts over, until it has copied their records again. The leader may have
  * the only other copy, and can lose it meanwhile. The segments are hard links in a subdirectory, which Kafka ignores.
  */
 public final class ObserverOldCopy {

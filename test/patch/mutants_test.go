@@ -121,7 +121,7 @@ var mutants = map[build][]mutant{
 			from: "first.min(start)",
 			to:   "first.max(start)",
 		},
-		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerComparesItsLogWithTheLeaders"},
+		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerGoesBackToTheStart"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{
 			hook: "placer",

@@ -31,7 +31,6 @@ public final class ObserverTruncationGuard {
         /** Returns TOPIC_ID:PARTITION. */
         String partition();
         File dir();
-        long startOffset();
         long endOffset();
         long highWatermark();
         /** Returns -1 if the log has no leader epochs. */
@@ -167,10 +166,6 @@ public final class ObserverTruncationGuard {
             if (mayHideFork || log.isCleanable(from) && log.hasRecords(from, committed)) log.empty(from);
             resume();
         }
-
-        // The fork can lie before the start of this log, which would then skip the leader's records in between.
-        boolean sharesNothing = answer.leaderEpoch() >= 0 && from <= log.startOffset() && from < log.endOffset();
-        if (sharesNothing && log.startOffset() > 0 && ObserverConfig.hasList()) log.empty(0);
         if (from < committed) setCommitted(Math.min(from, log.endOffset()));
         return true;
     }

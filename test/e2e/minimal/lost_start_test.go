@@ -126,30 +126,42 @@ func TestFollowersDeleteOnlyWhatALeaderHasDeleted(t *testing.T) {
 func TestReplicasThatStartAfterTheForkCopyTheRestoredLog(t *testing.T) {
 	tier.Shard(t, "stopped")
 	inBothModes(t, func(t *testing.T, mode versions.Mode) {
-		const topic = "purged"
+		// The other replicas write up to the end, and delete the records below the start.
+		topics := map[string]struct{ start, end int64 }{"longer": {25, 30}, "empty": {15, 15}}
 		c := newGuardedCluster(framework.StartMinimal(t, guardedSpec(mode)))
-		c.Create(topic, []int32{1, 2, 4}, "min.insync.replicas=1")
-		kept := c.commit(topic, 0, 20, 4)
+		kept := map[string]framework.Batches{}
+		for topic := range topics {
+			c.Create(topic, []int32{1, 2, 4}, "min.insync.replicas=1")
+			kept[topic] = c.commit(topic, 0, 20, 4)
+		}
 		c.Kill(1, 2)
-		c.loseFrom(10, topic, 1, 2)
+		for topic := range topics {
+			c.loseFrom(10, topic, 1, 2)
+		}
 		c.Converge()
 		c.Restart(1, 2)
-		c.requireKept(topic, kept, 10, 4)
-		c.AwaitISR(topic, 1, 2)
-		c.commit(topic, 10, 30, 1, 2)
-		c.deleteBefore(topic, 25)
+		for topic, log := range topics {
+			c.requireKept(topic, kept[topic], 10, 4)
+			c.AwaitISR(topic, 1, 2)
+			c.commit(topic, 10, log.end, 1, 2)
+			c.deleteBefore(topic, log.start)
+		}
 
 		c.Stop(1, 2)
-		c.Command(exit.Done, "elect", topic, "--fenced", "--yes")
+		c.Command(exit.Done, "elect", "--fenced", "--yes")
 		c.Restart(1, 2)
-		c.requireFollowing(topic, kept, 1, 2, 4)
+		for topic := range topics {
+			c.requireFollowing(topic, kept[topic], 1, 2, 4)
+		}
 
 		c.Kill(1) // before Kafka's next checkpoint of the log start offsets
 		c.Converge()
 		c.Restart(1)
-		c.AwaitISR(topic, 1, 2, 4)
-		for _, broker := range []int32{1, 2, 4} {
-			require.Zero(c, c.logStart(broker, topic), "the start on broker %d", broker)
+		for topic := range topics {
+			c.AwaitISR(topic, 1, 2, 4)
+			for _, broker := range []int32{1, 2, 4} {
+				require.Zero(c, c.logStart(broker, topic), "the start of %s on broker %d", topic, broker)
+			}
 		}
 	})
 }

@@ -6,6 +6,9 @@
  */
 package org.apache.kafka.controller;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -19,6 +22,7 @@ import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.server.storage.log.FetchIsolation;
 import org.apache.kafka.server.storage.log.FetchParams;
+import org.apache.kafka.storage.internals.log.LogReadInfo;
 import org.apache.kafka.storage.internals.log.LogStartOffsetIncrementReason;
 
 import org.junit.jupiter.api.BeforeEach;
@@ -27,6 +31,7 @@ import org.junit.jupiter.api.Test;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 /** A leader whose log has the offsets 5 to 9. */
 public class LostStartTest extends PartitionFixture {
@@ -47,10 +52,14 @@ public class LostStartTest extends PartitionFixture {
     }
 
     private long startSeenBy(int replica, long fetchOffset) {
+        return read(replica, fetchOffset, 0).logStartOffset;
+    }
+
+    private LogReadInfo read(int replica, long fetchOffset, long logStart) {
         var isolation = replica == FOLLOWER ? FetchIsolation.LOG_END : FetchIsolation.HIGH_WATERMARK;
         var params = new FetchParams(replica, 1, 0, 1, 1 << 20, isolation, Optional.empty());
-        var request = new FetchRequest.PartitionData(Uuid.ZERO_UUID, fetchOffset, 0, 1 << 20, Optional.empty());
-        return partition().fetchRecords(params, request, 0, 1 << 20, true, false).logStartOffset;
+        var request = new FetchRequest.PartitionData(Uuid.ZERO_UUID, fetchOffset, logStart, 1 << 20, Optional.empty());
+        return partition().fetchRecords(params, request, 0, 1 << 20, true, false);
     }
 
     @Test
@@ -97,24 +106,44 @@ public class LostStartTest extends PartitionFixture {
     }
 
     @Test
-    public void aFollowerPassesOnTheStartOfItsLastLeader() {
+    public void aFollowerPassesOnADeletionUntilItsOwnStartIsLowered() {
         follow(2, FOLLOWER);
-        for (long start : List.of(5L, 2L)) {
-            var data = new FetchResponseData.PartitionData().setRecords(MemoryRecords.EMPTY).setHighWatermark(10);
-            fetcher().processPartitionData(topicPartition(), 10, 2, data.setLogStartOffset(start));
-        }
+        receiveStart(5);
+        receiveStart(2); // a crash has undone the leader's deletion
         leadAgain(3);
-        assertEquals(2, startSeenBy(FOLLOWER, 10));
+        assertEquals(5, startSeenBy(FOLLOWER, 10));
+
+        follow(4, FOLLOWER);
+        partition().truncateFullyAndStartAt(0, false, Optional.empty());
+        receiveStart(0);
+        partition().truncateFullyAndStartAt(5, false, Optional.empty());
+        leadAgain(5);
+        assertEquals(0, startSeenBy(FOLLOWER, 5));
+    }
+
+    private void receiveStart(long start) {
+        var data = new FetchResponseData.PartitionData().setRecords(MemoryRecords.EMPTY).setHighWatermark(logEnd());
+        fetcher().processPartitionData(topicPartition(), logEnd(), partition().getLeaderEpoch(), data.setLogStartOffset(start));
     }
 
     @Test
-    public void anEmptyFollowerComparesItsLogWithTheLeaders() {
-        partition().truncateFullyAndStartAt(20, false, Optional.empty());
+    public void anEmptyFollowerGoesBackToTheStart() {
+        assertFalse(read(FOLLOWER, 8, 8).divergingEpoch.isPresent(), "it is in the ISR");
+        elect(2, LeaderRecoveryState.RECOVERED, LEADER);
+        assertEquals(5, read(FOLLOWER, 8, 8).divergingEpoch.get().endOffset());
+        assertEquals(5, read(FOLLOWER, 20, 20).divergingEpoch.get().endOffset());
+        assertFalse(read(FOLLOWER, 5, 5).divergingEpoch.isPresent());
+        assertFalse(read(FOLLOWER, 8, 7).divergingEpoch.isPresent());
+    }
+
+    @Test
+    public void aLowerStartIsCheckpointedAtOnce() throws IOException {
+        var checkpoint = Path.of(partition().localLogOrException().parentDir(), "log-start-offset-checkpoint");
+        logManager().checkpointLogStartOffsets();
+        assertTrue(Files.readString(checkpoint).contains(" 5"));
         follow(2, FOLLOWER);
-        assertEquals(Optional.of(0), fetcher().fetchState(topicPartition()).get().lastFetchedEpoch());
-        assertEquals(Optional.empty(), partition().localLogOrException().latestEpoch());
-        diverge(0, 0);
-        assertEquals(0, logEnd());
+        partition().truncateTo(0, false);
+        assertFalse(Files.readString(checkpoint).contains(" 5"));
     }
 
     private void leadAgain(int leaderEpoch) {

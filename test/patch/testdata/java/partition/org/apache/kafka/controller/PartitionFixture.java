@@ -88,6 +88,8 @@ abstract class PartitionFixture extends AbstractPartitionTest {
     final FailedPartitions failedPartitions = new FailedPartitions();
     /** The offset of the batch with which the leader answers a probe. -1 stands for no batch. */
     long leadersFirstOffset = 10;
+    /** Whether the broker of a fetcher has yet to apply its first metadata. */
+    boolean isStarting;
 
     @BeforeEach
     public void brokersAreAlive() {
@@ -247,6 +249,7 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         doReturn(partition()).when(replicas).getPartitionOrException(any(TopicPartition.class));
         doReturn(Option.apply(partition())).when(replicas).onlinePartition(any());
         doReturn(partition().localLogOrException()).when(replicas).localLogOrException(any());
+        doReturn(isStarting).when(replicas).isStarting();
         RemoteLeaderEndPoint leader = mock(RemoteLeaderEndPoint.class);
         doAnswer(call -> askLeader(call.getArgument(2), call.getArgument(3))).when(leader).hasRecords(any(), anyInt(), anyLong(), anyLong());
         BrokerEndPoint endPoint = new BrokerEndPoint(102, "localhost", 9092);

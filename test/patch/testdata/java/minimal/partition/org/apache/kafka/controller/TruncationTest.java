@@ -21,7 +21,6 @@ import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEnd
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverOldCopy;
 import org.apache.kafka.server.ResultWithPartitions;
-import org.apache.kafka.storage.internals.log.LogStartOffsetIncrementReason;
 
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -160,15 +159,17 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(0, logEnd());
     }
 
-    @ParameterizedTest
-    @CsvSource({"7, 0", "10, 0", "11, 11"})
-    public void aLogThatSharesNoRecordWithTheLeaderStartsOver(long leaderEnd, long logEnd) {
-        observeTwoEpochs(Map.of());
-        partition().localLogOrException().maybeIncrementLogStartOffset(10, LogStartOffsetIncrementReason.SegmentDeletion);
-        appendAsFollower(11, 3);
-        decide("accepted", "101:ID:0:4");
-        diverge(leaderEnd > 10 ? 3 : 1, leaderEnd);
-        assertEquals(logEnd, logEnd());
+    @Test
+    public void aStartingBrokerPostponesTruncations() {
+        observeTwoEpochs(Map.of("unclean.leader.election.enable", true));
+        withReplicaManager(replicas -> assertTrue(replicas.isStarting()));
+        isStarting = true;
+        diverge(1, 10);
+        assertEquals(11, logEnd());
+        assertFalse(isStopped());
+        isStarting = false;
+        diverge(1, 10);
+        assertEquals(10, logEnd());
     }
 
     @Test
