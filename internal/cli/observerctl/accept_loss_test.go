@@ -112,6 +112,18 @@ func TestAcceptLossResumesTheCoordinatorsBeforeItRewinds(t *testing.T) {
 	})
 }
 
+func TestAcceptLossWaitsForADecisionOnTheCommits(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+		require.NoError(c.T, c.CommitOffset("billing", "orders", 0, 5, -1))
+		c.Kill(1, 2, 3)
+		c.LoseTail(1, 1, 2, 3)
+		c.Start(1, 2, 3)
+
+		c.RunReadOnly(exit.Refused, "accept-loss orders") // restoring the commit afterwards would make the group skip
+	})
+}
+
 func TestAnAcceptedLossCoversNoOtherRecords(t *testing.T) {
 	tests := map[string]func(c *ctltest.Incident){
 		"a replica that was offline": func(c *ctltest.Incident) {

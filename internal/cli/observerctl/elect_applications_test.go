@@ -148,6 +148,36 @@ func TestElectWithholdsTheTopicsOfARunningGroup(t *testing.T) {
 	})
 }
 
+func TestThePlanNamesAGroupThatHasLostItsOnlyCommitOfAPartition(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+		consumer := c.NewConsumer(fakekafka.ConsumerSpec{Group: "billing", Topics: []string{"orders"}, CommitsOnlyRead: true})
+		consumer.Poll()
+		for partition := range int32(2) {
+			if partition == 1 {
+				c.PauseTopics(4, fakekafka.OffsetsTopic)
+			}
+			require.NoError(c.T, c.Produce("orders", partition, segment.Record{Value: "new"}))
+			consumer.Poll()
+			require.NoError(c.T, consumer.Commit())
+		}
+		c.Kill(1, 2, 3)
+		c.Resume(4)
+
+		c.RunReadOnly(exit.Done, "elect --fenced --dry-run", "skips all existing records: billing")
+	})
+}
+
+func TestThePlanNamesAPartitionThatCanReturnWithTransactions(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+		c.CreateTopic("payments", 1, ctltest.OneObserver)
+		c.Kill(1, 2, 3)
+
+		c.RunReadOnly(exit.Done, "elect --fenced --dry-run orders "+fakekafka.TransactionsTopic, "replicas of payments-0")
+	})
+}
+
 func TestAWithheldTopicIsNotSuspectedOfAnElection(t *testing.T) {
 	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
 		readLostRecords(c)

@@ -49,6 +49,8 @@ func (plan *Plan) Examine(ctx context.Context, client *kafka.Client) error {
 		briefly, cancel := context.WithTimeout(ctx, previewTimeout)
 		defer cancel()
 		repair := plan.repair(client, plan.s, func(string) {})
+		// This only finds the missing commits. Writing them would make a group read a quiet partition's whole history.
+		repair.Start = func(kafka.PartitionID) int64 { return 0 }
 		plan.preview.groups, plan.preview.groupsErr = repair.Preview(briefly, search, plan.SkipGroups)
 	}
 	if plan.s.Topic(txn.StateTopic) == nil || len(plan.note.Ends) == 0 || plan.wasFinished && len(plan.Elections) == 0 {
@@ -109,8 +111,11 @@ func (plan *Plan) applicationRisks() (risks []string) {
 	add("These groups have no members, because their consumers call assign(). Stop those first, or they can skip new "+
 		"records: %s.", groupsWhere(func(g group.Group) bool { return !g.Subscribed && len(g.Affected) > 0 }))
 	if slices.ContainsFunc(plan.Elections, func(e triage.Election) bool { return e.Topic == group.OffsetsTopic }) {
-		add("These groups have no commits, or have lost all of them. They start at auto.offset.reset, which by default "+
-			"skips all existing records: %s.", groupsWhere(func(g group.Group) bool { return g.Subscribed && !g.HasCommits }))
+		isFirst := func(c group.Change) bool { return !c.From.Known }
+		add("These groups have no commit for some partitions, or have lost it. There they start at auto.offset.reset, "+
+			"which by default skips all existing records: %s.", groupsWhere(func(g group.Group) bool {
+			return g.Subscribed && (!g.HasCommits || slices.ContainsFunc(g.Changes, isFirst))
+		}))
 	}
 	add("These groups are neither awaited nor rewound, and can skip new records: %s.", plan.SkipGroups)
 	if plan.s.Topic(shareStateTopic) != nil {
@@ -132,10 +137,13 @@ func (plan *Plan) applicationRisks() (risks []string) {
 		}))
 
 	if plan.electsCoordinators() {
-		add("No replica of %s can be read. Aborted records can become visible there, unless their producers stay stopped "+
-			"until the brokers are back and this command has run again.", partitionsWhere(func(p health.Partition) bool {
-			return !isCoordinators(p.Topic.Name) && search.Source(p.PartitionID()) == kafka.None
-		}))
+		elected := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
+		add("The offline replicas of %s can return with open transactions. Aborted records can become visible there, "+
+			"unless their producers stay stopped until the brokers are back and this command has run again.",
+			partitionsWhere(func(p health.Partition) bool {
+				id := p.PartitionID()
+				return !isCoordinators(id.Topic) && plan.s.LeaderOf(id) == kafka.None && !lo.HasKey(elected, id)
+			}))
 	}
 
 	open := lo.Map(plan.preview.open, func(o txn.Open, _ int) string { return o.String() })

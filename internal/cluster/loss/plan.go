@@ -62,7 +62,7 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 			case !p.KeepsLostRecords(broker):
 			case selection.Selects(p):
 				plan.add(p, broker)
-			case p.Topic.Name == group.OffsetsTopic && p.State() != health.Writable:
+			case p.Topic.Name == group.OffsetsTopic: // a later restore would bring back commits that were not rewound
 				omittedCoordinators = append(omittedCoordinators, p.Name())
 			}
 		}
