@@ -474,6 +474,10 @@ tests:
         values: 0x5 1x30
       - series: observer_patch_audit_log_writable{cluster="b"}
         values: 1x40
+      - series: observer_patch_missing_permissions{cluster="a"}
+        values: 1x5 0x30
+      - series: observer_patch_missing_permissions{cluster="b"}
+        values: 0x40
       - series: observer_patch_actions_total{cluster="a", result="failure"}
         values: 0 1x30
       - series: observer_patch_actions_total{cluster="b", result="failure"}
@@ -484,6 +488,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="ObserverWatchScanIncomplete", cluster="a", source="watch"}', value: 1}
           - {labels: '{alertname="ObserverWatchAuditLogUnwritable", cluster="a", source="watch"}', value: 1}
+          - {labels: '{alertname="ObserverWatchNotAuthorized", cluster="a", source="watch"}', value: 1}
           - {labels: '{alertname="ObserverWatchActionFailed", cluster="a", source="watch"}', value: 1}
       - expr: *firing
         eval_time: 20m

@@ -231,6 +231,15 @@ spec:
             description: "{{ $labels.instance }} will not promote or demote."
             runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#observerwatchauditlogunwritable
 
+        - alert: ObserverWatchNotAuthorized
+          expr: observer_patch_missing_permissions > 0
+          for: 2m
+          labels: {severity: critical, source: watch}
+          annotations:
+            summary: watch lacks the ACLs to act
+            description: "{{ $labels.instance }} will not promote or protect."
+            runbook_url: file:///usr/share/doc/observer-patch/docs/operate/monitoring.md#observerwatchnotauthorized
+
         - alert: ObserverWatchActionFailed
           expr: increase(observer_patch_actions_total{result="failure"}[15m]) > 0
           labels: {severity: warning, source: watch}

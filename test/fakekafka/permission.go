@@ -44,11 +44,39 @@ func (c *Cluster) denies(resource kmsg.ACLResourceType, name string, operation k
 	return slices.Contains(c.denials, Denial{Resource: resource, Name: name, Operation: operation})
 }
 
+func (c *Cluster) nameOf(fetched kmsg.FetchResponseTopic) string {
+	for p := range c.partitions() {
+		if p.topic.id == fetched.TopicID {
+			return p.topic.name
+		}
+	}
+	return fetched.Topic
+}
+
 // authorize adds the principal's permissions to a response.
 func (c *Cluster) authorize(req kmsg.Request, resp kmsg.Response) {
 	switch resp := resp.(type) {
 	case *kmsg.DescribeClusterResponse:
 		resp.ClusterAuthorizedOperations = c.authorizedOperations(kmsg.ACLResourceTypeCluster, "")
+	case *kmsg.DescribeACLsResponse:
+		if len(c.denials) > 0 {
+			resp.ErrorCode = 0
+		}
+		for _, d := range c.denials {
+			if d.Resource == req.(*kmsg.DescribeACLsRequest).ResourceType {
+				resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{ResourceName: d.Name})
+			}
+		}
+	case *kmsg.FetchResponse:
+		for _, t := range resp.Topics {
+			if len(c.denials) == 0 || !c.denies(kmsg.ACLResourceTypeTopic, c.nameOf(t), kmsg.ACLOperationRead) {
+				continue
+			}
+			for i, p := range t.Partitions {
+				t.Partitions[i] = kmsg.NewFetchResponseTopicPartition()
+				t.Partitions[i].Partition, t.Partitions[i].ErrorCode = p.Partition, kerr.TopicAuthorizationFailed.Code
+			}
+		}
 	case *kmsg.HeartbeatResponse:
 		if c.denies(kmsg.ACLResourceTypeGroup, req.(*kmsg.HeartbeatRequest).Group, kmsg.ACLOperationRead) {
 			resp.ErrorCode = kerr.GroupAuthorizationFailed.Code

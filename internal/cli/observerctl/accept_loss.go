@@ -49,7 +49,8 @@ leaders. No broker restarts. The decision covers only these replicas under their
 It exits with 1 if a replica stays stopped, if it could not rewind a group, or if writes still fail. If it is
 interrupted, run it again. With the full profile, use 'observerctl salvage'.
 
-Requires ALTER_CONFIGS on the cluster, READ on all groups, and the ACLs of 'observerctl status'.`,
+Requires ALTER_CONFIGS on the cluster, READ on the topics and on all groups, and the
+ACLs of 'observerctl status'.`,
 		Example: `  observerctl accept-loss --dry-run
   observerctl accept-loss orders:0 payments`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -75,7 +76,7 @@ func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection
 
 	plan, err := loss.NewPlan(s, selection)
 	if err == nil && plan.IsEmpty() {
-		return o.reportNothing(ctx, env, client, s)
+		return reportNothingToAccept(env, s)
 	}
 	if err == nil {
 		plan.ReadDetails(ctx, client)
@@ -98,17 +99,15 @@ func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection
 	return o.printResult(env, plan)
 }
 
-// reportNothing succeeds only if every stopped replica would have been seen.
-func (o *acceptLossOptions) reportNothing(
-	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot,
-) error {
+// reportNothingToAccept succeeds only if every stopped replica would have been seen.
+func reportNothingToAccept(env *cmdutil.Env, s *kafka.Snapshot) error {
 	silent := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !s.States[b.ID].Answered })
 	if len(silent) > 0 {
 		return errkind.Refused.Errorf("the stopped replicas of %s cannot be read: %s", textutil.Brokers(silent),
 			cmp.Or(s.States[silent[0]].Problem, "the broker does not respond"))
 	}
 	fmt.Fprintln(env.Out, "nothing to accept: no running broker has a stopped replica of these partitions")
-	return o.Runner.CheckPermissions(ctx, client, kafka.ToSeeAllTopics()) // Kafka hides the other topics
+	return nil
 }
 
 func (o *acceptLossOptions) printPlan(env *cmdutil.Env, plan *loss.Plan) error {

@@ -38,7 +38,7 @@ func TestHiddenTopicsAreNotTakenForHealthy(t *testing.T) {
 		hidden := kafka.OnTopics([]string{fakekafka.OffsetsTopic}, kafka.OpDescribe)
 		c.Deny(fakekafka.Denial(hidden[0]))
 
-		require.Equal(c.T, hidden, c.Advised(exit.Refused, "elect").MissingPermissions)
+		c.RunReadOnly(exit.Refused, "elect", "hidden")
 	})
 }
 

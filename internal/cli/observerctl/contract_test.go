@@ -58,7 +58,7 @@ const savedFile = "0.1.0.none.orders-0.saved.log"
 
 func contracts() []contract {
 	orders := []string{"orders"}
-	toSeeAll := kafka.OnTopics([]string{kafka.Wildcard, fakekafka.OffsetsTopic}, kafka.OpDescribe)
+	toSeeAll := kafka.OnTopics([]string{kafka.Wildcard}, kafka.OpDescribe)
 	toConfigure := kafka.OnCluster(kafka.OpAlterConfigs)
 	toAlter := kafka.OnCluster(kafka.OpAlterConfigs, kafka.OpAlter)
 	toMove := slices.Concat(toAlter, kafka.OnTopics(orders, kafka.OpAlterConfigs))
@@ -315,9 +315,10 @@ func (k contract) checkRun(c *ctltest.Incident) {
 func (k contract) checkPermissions(c *ctltest.Incident) {
 	require.NotEmpty(c.T, k.needs)
 
-	// Each permission is denied alone, and then all together.
-	for _, denied := range append(slices.Collect(slices.Chunk(k.needs, 1)), k.needs) {
-		c.Deny(lo.Map(denied, func(p kafka.Permission, _ int) fakekafka.Denial { return fakekafka.Denial(p) })...)
+	// Each permission is denied alone, and then all together. Without a view of all topics, no plan is made.
+	toPlan := lo.Without(k.needs, kafka.ToMonitor()...)
+	for _, denied := range append(slices.Collect(slices.Chunk(k.needs, 1)), toPlan) {
+		deny(c, denied)
 
 		for _, flags := range []string{"", "--dry-run", "--yes"} {
 			refused := k.try(c, exit.Refused, flags, "yes\n")

@@ -71,8 +71,8 @@ again. Once the lost brokers are back or replaced, --restore undoes its changes.
 With the full profile, the command changes no setting for good, and repairs running applications as 'observerctl
 failover' does. 'observerctl salvage' then finishes the recovery.
 
-Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, READ on all groups, and the ACLs of
-'observerctl status'. If a transaction is open, it also requires WRITE on all transactional IDs and, before
+Requires ALTER and ALTER_CONFIGS on the cluster, READ and ALTER_CONFIGS on the topics, READ on all groups, and
+the ACLs of 'observerctl status'. If a transaction is open, it also requires WRITE on all transactional IDs and, before
 Kafka 3.8, CLUSTER_ACTION.`,
 		Example: `  observerctl elect --fenced --dry-run
   observerctl elect orders:0 payments --fenced
@@ -140,7 +140,10 @@ func (o *electOptions) runElection(
 	}
 	if plan.IsEmpty() {
 		fmt.Fprintln(env.Out, "nothing to elect: every selected partition has a leader")
-		return o.Runner.CheckPermissions(ctx, client, kafka.ToSeeAllTopics()) // Kafka hides the other topics
+		if o.DryRun { // a rehearsal on a healthy cluster
+			return o.Runner.CheckPermissions(ctx, client, elect.Needs(s))
+		}
+		return nil
 	}
 	if !o.fenced {
 		if err := plan.CheckFenced(); err != nil {

@@ -1,6 +1,7 @@
 package observerctl
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,7 +29,7 @@ func NewLag(env *cmdutil.Env) *cobra.Command {
 		Long: `Show each replica's log end offset, condition, and lag in records and in time. A time marked "est." is
 estimated from record timestamps. Without arguments, healthy replicas are omitted.
 
-Requires DESCRIBE and READ on the topics, and DESCRIBE on the cluster.`,
+Requires the ACLs of 'observerctl status'.`,
 		Example: "  observerctl lag orders --bootstrap-server kafka-1:9092",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			client, err := c.Connect(env)
@@ -40,6 +41,7 @@ Requires DESCRIBE and READ on the topics, and DESCRIBE on the cluster.`,
 		},
 	}
 
+	c.Scope.Reporting = true
 	c.AddFlags(cmd.Flags())
 	format.AddFlag(cmd)
 	return cmd
@@ -52,7 +54,10 @@ func runLag(
 	if err != nil {
 		return err
 	}
-	if err := names.Validate(s); err != nil {
+	if len(names) == 0 {
+		err = s.CheckVisible()
+	}
+	if err := cmp.Or(err, names.Validate(s)); err != nil {
 		return err
 	}
 

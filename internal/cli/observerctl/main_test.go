@@ -97,7 +97,8 @@ func fakeKRaft(ts *testscript.TestScript, _ bool, args []string) {
 	client, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))
 	ts.Check(err)
 	defer client.Close()
-	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(context.Background(), client)
+	allTopics := &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: true}
+	metadata, err := allTopics.RequestWith(context.Background(), client)
 	ts.Check(err)
 	for i, b := range metadata.Brokers {
 		metadata.Brokers[i].Rack = &[]string{"east", "west", "west"}[b.NodeID]
@@ -111,7 +112,7 @@ func fakeKRaft(ts *testscript.TestScript, _ bool, args []string) {
 	for _, resp := range []kmsg.Response{metadata, versions, quorum} {
 		c.ControlKey(resp.Key(), func(req kmsg.Request) (kmsg.Response, error, bool) {
 			c.KeepControl()
-			if metadata, ok := req.(*kmsg.MetadataRequest); ok && metadata.IncludeTopicAuthorizedOperations {
+			if asked, ok := req.(*kmsg.MetadataRequest); ok && len(asked.Topics) > 0 && asked.IncludeTopicAuthorizedOperations {
 				return nil, nil, false
 			}
 			return resp, nil, req.GetVersion() == resp.GetVersion()

@@ -161,7 +161,7 @@ func runPolicy(ctx context.Context, env *cmdutil.Env, o *policyOptions) error {
 	}
 
 	o.outcome.Policies = policiesOf(&s.Observers, topics)
-	lines, promotes := describeSettings(&s.Observers, topics, o.request)
+	lines, promotes := describeSettings(s, topics, o.request)
 	if risk := status.NewQuorum(s, nil).FailoverRisk(); promotes && risk != "" {
 		lines = append(lines, risk)
 	}
@@ -205,7 +205,8 @@ func policiesOf(o *kafka.Observers, topics []string) []Policy {
 // describeSettings returns a line for each setting of the topics. Without topics, it describes the cluster defaults and
 // all overrides. If r requests changes, only the changed settings are described. promotes reports whether any of the
 // described policies enables automatic promotion.
-func describeSettings(o *kafka.Observers, topics []string, r operate.SettingsRequest) (lines []string, promotes bool) {
+func describeSettings(s *kafka.Snapshot, topics []string, r operate.SettingsRequest) (lines []string, promotes bool) {
+	o := &s.Observers
 	showsAll := r == operate.SettingsRequest{}
 	changed := map[kafka.Setting]bool{
 		kafka.SettingPromotion: r.Promotion != "",
@@ -237,6 +238,9 @@ func describeSettings(o *kafka.Observers, topics []string, r operate.SettingsReq
 		promotes = promotes || s.Promotion != kafka.Manual
 		return policyText[s.Promotion]
 	})
+	if len(s.MinimalBrokers()) > 0 {
+		return lines, promotes
+	}
 
 	add(kafka.SettingMaxLag, "the lag limit", func(s kafka.ObserverSettings) string {
 		return describeLimit(s.MaxLag.Value, "acks=all writes are rejected while all remote copies are further behind")

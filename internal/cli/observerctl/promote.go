@@ -65,7 +65,8 @@ the cluster's default list.
 If the list comes from the observer.ids files, the command prints their new content, and waits for you to write
 it. With --distribute, it runs your program instead; see 'observerctl help adopt'.
 
-Requires the ACLs of 'observerctl status' and, unless only the files change, ALTER_CONFIGS on the cluster.`,
+Requires the ACLs of 'observerctl status', READ on the topics and, unless only the files change,
+ALTER_CONFIGS on the cluster.`,
 		Example: `  observerctl promote 4 --bootstrap-server kafka-1:9092
   observerctl promote --rack west --topic orders --topic payments`,
 	})

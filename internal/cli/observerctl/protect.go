@@ -42,8 +42,8 @@ A broker that --observer or --rack selects may have replicas already. It becomes
 brokers have replaced it as a full replica. The observer list is stored in the cluster. To keep it in the
 observer.ids files instead, pass --distribute; see 'observerctl help adopt'.
 
-Requires ALTER and ALTER_CONFIGS on the cluster, ALTER_CONFIGS on the topics, and the ACLs of 'observerctl
-status'.`,
+Requires ALTER and ALTER_CONFIGS on the cluster, READ and ALTER_CONFIGS on the topics, and the ACLs of
+'observerctl status'.`,
 		Example: `  observerctl protect --all --observer 4 --dry-run
   observerctl protect orders payments --count 2 --throttle 200
   observerctl protect clickstream --count 0`,

@@ -244,6 +244,27 @@ func TestABrokerThatAloneAllowsUncleanElections(t *testing.T) {
 	})
 }
 
+func TestABrokerThatWouldRejectOtherWrites(t *testing.T) {
+	for _, rule := range []struct{ key, usual, odd, topicKey string }{
+		{"message.max.bytes", "10000000", "1000000", "max.message.bytes"},
+		{"log.message.timestamp.type", "CreateTime", "LogAppendTime", "message.timestamp.type"},
+	} {
+		onBothProfiles(t, "", func(c ctltest.Console) {
+			c.Run(exit.Done, "protect --all --observer 4")
+			c.SetDefault(rule.key, rule.usual)
+			c.Status(exit.Done)
+
+			c.SetBrokerConfig(4, rule.key, rule.odd)
+			finding := c.Status(exit.Failed).Findings[0]
+			assert.Equal(c.T, status.ID("write-rules-differ"), finding.ID)
+			assert.Equal(c.T, []int32{4}, finding.Nodes)
+
+			c.SetTopicConfig("orders", rule.topicKey, rule.usual)
+			c.Status(exit.Done)
+		})
+	}
+}
+
 func TestTheLeadersRetentionDecidesWhetherAReplicaStartsLate(t *testing.T) {
 	withOneObserver(t, func(c ctltest.Console) {
 		c.SetBootstrap(4) // describes the topic with its own retention

@@ -34,7 +34,7 @@ read-only.
 It exits with 1 if a node or replica is unhealthy, a partition lacks an observer, or a recovery is unfinished.
 With --can-restart, it exits with 0 only if the given nodes can safely restart now, all at the same time.
 
-Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and READ on the topics.`,
+Requires DESCRIBE and DESCRIBE_CONFIGS on all topics and on the cluster.`,
 		Example: `  observerctl status --bootstrap-server kafka-1:9092
   observerctl status --controller-rack 101=a,102=b,103=c -o json
   observerctl status --can-restart 2
@@ -44,6 +44,7 @@ Requires DESCRIBE and DESCRIBE_CONFIGS on the topics and on the cluster, and REA
 	}
 
 	f := cmd.Flags()
+	o.Scope.Reporting = true
 	o.Connection.AddFlags(f)
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "also show risks, finding IDs, brokers, racks and unhealthy partitions")
 	addNodesFlag(f, &o.restart, "can-restart",

@@ -64,17 +64,28 @@ func writeRestartCheck(w io.Writer, c *status.RestartCheck) error {
 		headline = fmt.Sprintf("✗ NOT SAFE   do not restart %s%s now", nodes, together)
 	}
 	lines := slices.Concat([]string{headline}, c.Blockers.Details(), c.Risks.Details())
+	for _, step := range c.Remedies {
+		if step.Kind == advice.Grant {
+			lines = append(lines, "  "+step.Instruction(advice.Connection{}))
+		}
+	}
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n  "))
 	return err
 }
 
 func formatSettings(o status.ObserverSettings) string {
+	if o.Unknown {
+		return "observers: unknown   promotion: unknown"
+	}
 	list := "not set"
 	if o.Set || o.FromFile {
 		list = kafka.NewObserverList(o.Brokers, o.Racks).String()
 	}
 	if o.FromFile {
 		list += " (observer.ids)"
+	}
+	if o.IgnoresFiles {
+		list += " (stored; the observer.ids files differ, and are ignored)"
 	}
 
 	text := fmt.Sprintf("observers: %s   promotion: %s", list, o.Promotion)

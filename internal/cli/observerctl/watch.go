@@ -47,8 +47,8 @@ command restores the earlier policy. To keep the policy on, run 'observerctl pol
 --promote and --protect keep their state and the audit log in --state-dir. The default is $STATE_DIRECTORY, which
 systemd sets, or else observer-patch/watch-CLUSTER_ID in $XDG_STATE_HOME or ~/.local/state.
 
-Requires the ACLs of 'observerctl status'. --promote and --protect also require the ACLs of the commands with
-those names.`,
+Requires the ACLs of 'observerctl status'. --promote also requires ALTER_CONFIGS on the cluster, and --protect the
+ACLs of 'observerctl protect'.`,
 		Example: `  observerctl watch --bootstrap-server kafka-1:9092 --listen :9476
   observerctl watch --promote --dry-run
   observerctl watch --promote --protect`,
@@ -57,6 +57,7 @@ those names.`,
 	}
 
 	f := cmd.Flags()
+	o.Scope.Reporting = true
 	o.Connection.AddFlags(f)
 	f.StringVar(&o.listen, "listen", "127.0.0.1:9476", "`HOST:PORT` of the metrics endpoint")
 	f.DurationVar(&o.Interval, "interval", 5*time.Second, "pause between scans")

@@ -31,6 +31,8 @@ const (
 	StoreMinISR Kind = "store-min-isr"
 	// SetRetention changes a retention setting of one broker with kafka-configs.sh.
 	SetRetention Kind = "set-retention"
+	// Grant adds an ACL with kafka-acls.sh.
+	Grant Kind = "grant"
 	// ChooseObserver asks the operator to pick a broker as the observer, and then to run [Protect] with it.
 	ChooseObserver Kind = "choose-observer"
 	// ListObservers asks the operator to replace an invalid observer list, by running [Demote] with all observers.
@@ -130,6 +132,16 @@ type Targets struct {
 	MinISR int32 `json:"minIsr,omitempty"`
 	// Setting is the KEY=VALUE that [SetRetention] sets.
 	Setting string `json:"setting,omitempty"`
+	// ACL is what [Grant] allows.
+	ACL *ACL `json:"acl,omitempty"`
+}
+
+// ACL is an operation on resources of one type. It uses Kafka's names, such as "TOPIC" and "ALTER_CONFIGS".
+type ACL struct {
+	Resource string `json:"resource"`
+	// Names is empty for the cluster.
+	Names     []string `json:"names,omitempty"`
+	Operation string   `json:"operation"`
 }
 
 // Goal is what a procedure achieves.

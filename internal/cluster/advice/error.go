@@ -26,6 +26,17 @@ func Errorf(format string, args ...any) error {
 	return err
 }
 
+// ErrorWithSteps returns an error that ends with the steps, each on a line of its own.
+func ErrorWithSteps(problem string, steps []Step) error {
+	if len(steps) > 0 {
+		problem += ":"
+	}
+	for _, step := range steps {
+		problem += "\n  " + step.Instruction(Connection{})
+	}
+	return &suggestingError{error: errors.New(problem), steps: steps}
+}
+
 // Refusef is like [Errorf], for an operation that a safety check rejects. The error has the kind [errkind.Refused].
 func Refusef(format string, args ...any) error { return errkind.Refused.Wrap(Errorf(format, args...)) }
 

@@ -20,6 +20,7 @@ type Connection struct {
 	Bootstrap     []string
 	CommandConfig string
 	Context       string
+	VisibleOnly   bool
 }
 
 // arguments builds a command line. Its methods omit flags whose value is empty.
@@ -58,6 +59,16 @@ func (a arguments) roleChange(t Targets) arguments {
 	return a.flagIf(t.IgnoreFile, "--ignore-file").flag("--distribute", t.Distribute)
 }
 
+// acl selects an operation and its resources as kafka-acls.sh does.
+func (a arguments) acl(acl ACL) arguments {
+	option := "--" + strings.ReplaceAll(strings.ToLower(acl.Resource), "_", "-")
+	a = a.flag("--operation", strings.ReplaceAll(acl.Operation, "_", "")).flagIf(len(acl.Names) == 0, option)
+	for _, name := range acl.Names {
+		a = a.flag(option, name)
+	}
+	return a
+}
+
 // consents adds the flags with which the operator takes responsibility for an election.
 func (a arguments) consents(t Targets) arguments {
 	return a.flagIf(t.Fenced, "--fenced").flagIf(t.Revert, "--revert-failover")
@@ -86,7 +97,7 @@ func (s Step) Args(c Connection) []string {
 
 	args = args.flag("--bootstrap-server", c.Bootstrap...)
 	args = args.flag("--command-config", c.CommandConfig)
-	return args.flag("--context", c.Context)
+	return args.flag("--context", c.Context).flagIf(c.VisibleOnly, "--visible-topics-only")
 }
 
 func (s Step) arguments() arguments {
@@ -215,6 +226,10 @@ func (s Step) Instruction(c Connection) string {
 			flag("--entity-name", digits(t.Brokers)...).flag("--add-config", t.Setting).
 			flag("--bootstrap-server", cmp.Or(strings.Join(c.Bootstrap, ","), t.Via)).
 			flag("--command-config", c.CommandConfig).quoted()
+	case Grant:
+		return command("kafka-acls.sh", "--add", "--allow-principal", "User:NAME").acl(*t.ACL).
+			flag("--bootstrap-server", cmp.Or(strings.Join(c.Bootstrap, ","), t.Via)).
+			flag("--command-config", "admin.properties").quoted()
 	case ChooseObserver:
 		return "choose or add observer brokers"
 	case ListObservers:

@@ -86,16 +86,29 @@ func (plan *Plan) question() string {
 	return "End the hanging transactions, and rewind the stopped groups that are beyond the ends of the elected logs?"
 }
 
-func (plan *Plan) needs() []kafka.Permission {
-	lowered := lo.Map(plan.MinISR, func(m operate.MinISR, _ int) string { return m.Topic })
-	all := lo.Map(plan.s.Topics, func(t kafka.Topic, _ int) string { return t.Name })
-	needs := slices.Concat(
+// Needs returns the permissions that an election of all partitions needs, if transactions are open.
+func Needs(s *kafka.Snapshot) []kafka.Permission {
+	all := lo.Map(s.Topics, func(t kafka.Topic, _ int) string { return t.Name })
+	needs := slices.Concat(needsAlways(s), kafka.OnTopics(all, kafka.OpAlterConfigs))
+	if s.Topic(txn.StateTopic) != nil {
+		needs = append(needs, kafka.ToEndTransactions(s)...)
+	}
+	return needs
+}
+
+func needsAlways(s *kafka.Snapshot) []kafka.Permission {
+	all := lo.Map(s.Topics, func(t kafka.Topic, _ int) string { return t.Name })
+	return slices.Concat(
 		operate.NeedsToConfigure(nil),
 		kafka.OnCluster(kafka.OpAlter),
 		kafka.OnTopics(all, kafka.OpDescribeConfigs, kafka.OpRead),
-		kafka.OnTopics(lowered, kafka.OpAlterConfigs),
 		kafka.ToReadGroups(kafka.Wildcard),
 	)
+}
+
+func (plan *Plan) needs() []kafka.Permission {
+	lowered := lo.Map(plan.MinISR, func(m operate.MinISR, _ int) string { return m.Topic })
+	needs := slices.Concat(needsAlways(plan.s), kafka.OnTopics(lowered, kafka.OpAlterConfigs))
 	if len(plan.preview.open)+len(plan.preview.openAtInterruption) > 0 {
 		needs = append(needs, kafka.ToEndTransactions(plan.s)...)
 	}

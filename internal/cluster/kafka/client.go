@@ -69,6 +69,9 @@ type Client struct {
 	seeds     []string
 	settings  Settings
 	lastRacks map[int32]string
+	scope     Scope
+	// lastVisibility is the last result of [Client.visibility].
+	lastVisibility atomic.Pointer[datedVisibility]
 	// reached is the broker that [Client.reach] found last. brokerCount is the number of live brokers at that time.
 	reached     atomic.Pointer[int32]
 	brokerCount atomic.Int64
@@ -109,7 +112,10 @@ func Connect(s Settings, warn func(string)) (*Client, error) {
 }
 
 // Name returns the cluster's name for messages, which is the context name or else the bootstrap servers.
-func (c *Client) Name() string { return cmp.Or(c.settings.Context, strings.Join(c.seeds, ",")) }
+func (c *Client) Name() string { return cmp.Or(c.settings.Context, c.address()) }
+
+// address returns the bootstrap servers, as Kafka's own tools take them.
+func (c *Client) address() string { return strings.Join(c.seeds, ",") }
 
 // Close closes all connections.
 func (c *Client) Close() { c.transport.Close() }
@@ -193,9 +199,12 @@ func isRetriable(err error) bool {
 	return err != nil && !errors.Is(err, context.Canceled) && !isLoginFailure(err)
 }
 
-// maySucceedElsewhere reports whether to try another broker after err. Each broker has its own certificate and trust
-// store.
-func maySucceedElsewhere(err error) bool { return isRetriable(err) || isLoginFailure(err) }
+// maySucceedElsewhere reports whether to try another broker after err. Each broker has its own certificate, trust store
+// and list of users.
+func maySucceedElsewhere(err error) bool {
+	return isRetriable(err) || isLoginFailure(err) || errors.Is(err, kerr.SaslAuthenticationFailed) ||
+		errors.Is(err, kerr.UnsupportedSaslMechanism)
+}
 
 // isLoginFailure reports whether a broker has responded, but TLS or the client's side of SASL has failed.
 func isLoginFailure(err error) bool {

@@ -30,7 +30,8 @@ const (
 )
 
 // Snapshot reads the state of the given topics, or of all topics if none is given. It fails if no broker responds, and
-// with a [*NoTopicError] if a given topic does not exist. Partial failures are listed in [Snapshot.Missing].
+// with a [*NoTopicError] if a given topic does not exist. Partial failures are listed in [Snapshot.Missing]. Unless
+// the client's [Scope] allows hidden topics, a snapshot of all topics also has to pass [Snapshot.CheckVisible].
 //
 // It needs DESCRIBE and DESCRIBE_CONFIGS on the topics, and DESCRIBE on the cluster.
 func (c *Client) Snapshot(ctx context.Context, topics ...string) (*Snapshot, error) {
@@ -45,6 +46,7 @@ func (c *Client) readSnapshot(ctx context.Context, reached reachability, topics 
 	features := reached.features
 	s := reached.snapshot()
 	s.markersNeedClusterAction = features.markersNeedClusterAction
+	s.Address = c.address()
 	s.CanEnableELR = features.supportsELR && !features.elr
 	if err := c.metadata(ctx, topics, s, c.anyBroker); err != nil {
 		return nil, err
@@ -82,7 +84,16 @@ func (c *Client) readSnapshot(ctx context.Context, reached reachability, topics 
 	wg.Wait()
 	if features.elr {
 		read("eligible leader replicas", describeTopics, func() error { return c.elr(ctx, s) })
-		wg.Wait()
+	}
+	if len(topics) == 0 {
+		read("hidden topics", describeCluster, func() (err error) {
+			s.Visibility, err = c.visibility(ctx, s)
+			return err
+		})
+	}
+	wg.Wait()
+	if err := s.CheckVisible(); err != nil && !c.scope.Reporting {
+		return nil, err
 	}
 
 	// Send this request last. It blocks if the quorum is lost, and a broker serves the requests of a connection in order,
@@ -168,6 +179,7 @@ func (c *Client) readBrokers(resp *kmsg.MetadataResponse, s *Snapshot) error {
 // metadata reads the cluster ID, brokers and topics into s.
 func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pick func(int) kmsg.Requestor) error {
 	req := kmsg.NewPtrMetadataRequest()
+	req.IncludeTopicAuthorizedOperations = c.scope.Reporting
 	for _, name := range topics {
 		t := kmsg.NewMetadataRequestTopic()
 		t.Topic = kmsg.StringPtr(name)
@@ -192,6 +204,7 @@ func (c *Client) metadata(ctx context.Context, topics []string, s *Snapshot, pic
 		}
 
 		topic := Topic{Name: *t.Topic, ID: t.TopicID, Partitions: make([]Partition, len(t.Partitions))}
+		topic.Unreadable = c.scope.Reporting && t.AuthorizedOperations >= 0 && t.AuthorizedOperations&(1<<OpRead) == 0
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 			if len(topics) > 0 && errors.Is(err, kerr.UnknownTopicOrPartition) {
 				return &NoTopicError{Topic: *t.Topic}
@@ -380,6 +393,9 @@ const (
 )
 
 func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
+	_, keys := ruleKeys()
+	keys = append(keys, MinISRKey, cleanupPolicy, retentionMs, retentionBytes, uncleanElection, ThrottledReplicas,
+		LeaderThrottledReplicas, deleteRetentionMs, remoteStorageEnable)
 	var first error
 	for start := 0; start < len(s.Topics); start += configBatch {
 		req := kmsg.NewPtrDescribeConfigsRequest()
@@ -387,10 +403,7 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 			r := kmsg.NewDescribeConfigsRequestResource()
 			r.ResourceType = kmsg.ConfigResourceTypeTopic
 			r.ResourceName = s.Topics[i].Name
-			r.ConfigNames = []string{
-				MinISRKey, cleanupPolicy, retentionMs, retentionBytes, uncleanElection, ThrottledReplicas, LeaderThrottledReplicas,
-				deleteRetentionMs, remoteStorageEnable,
-			}
+			r.ConfigNames = keys
 			req.Resources = append(req.Resources, r)
 		}
 
@@ -456,6 +469,10 @@ func (t *Topic) setConfig(key, value string, isOwn bool) error {
 		}
 		t.MinISR = Known(int32(n))
 		t.OwnMinISR = isOwn
+	default:
+		if rule := findRule(key); rule >= 0 {
+			t.ownRules[rule] = isOwn
+		}
 	}
 	return nil
 }

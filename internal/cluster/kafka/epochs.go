@@ -18,6 +18,12 @@ import (
 func (in *inspection) compareEpochs(ctx context.Context, s *Snapshot) {
 	followers := s.replicas(func(r replica) bool { return !r.trusted && r.comparable() })
 	failovers := s.Observers.Failovers()
+	for _, r := range followers {
+		// A replica that fetches either truncates a diverged log, or stops; see [Snapshot.markStopped].
+		if r.topic.Unreadable && r.End.Value <= r.leader().End.Value {
+			r.Common = r.End
+		}
+	}
 	in.confirmPrefixes(ctx, followers, failovers)
 	followers = slices.DeleteFunc(followers, func(r replica) bool { return r.Common.Known })
 

@@ -102,6 +102,9 @@ func hedged[R any](
 	failed := 0
 	for {
 		select {
+		case <-ctx.Done(): // kgo ignores the context while it sets up a connection
+			var none R
+			return none, cmp.Or(first, ctx.Err())
 		case <-tick.C:
 			startMore()
 		case attempt := <-results:

@@ -37,7 +37,8 @@ var errChanged = errors.New("the partition changed while it was read")
 // high watermark that does not advance, and an observer that reports that it is not fetching. If a leader changes
 // or a broker is fenced meanwhile, Inspect starts over, at most twice. It also calls [Client.ReadStates].
 //
-// It also needs READ on the topics. Failures to read a log are recorded in [Log.Problem].
+// It also needs READ on the topics, unless [Scope.Reporting] is set. Failures to read a log are recorded in
+// [Log.Problem].
 func (c *Client) Inspect(ctx context.Context, topics ...string) (*Snapshot, error) {
 	return c.inspect(ctx, topics, false)
 }
@@ -135,6 +136,7 @@ func (in *inspection) read(ctx context.Context, cluster *kmsg.MetadataResponse, 
 		return nil, errChanged
 	}
 	in.ReadStates(ctx, s)
+	s.markStopped()
 	in.compareStopped(ctx, s)
 	in.readPendingElections(ctx, s)
 	return s, ctx.Err()
@@ -456,7 +458,8 @@ func (in *inspection) watchWatermarks(ctx context.Context, leaders []replica) []
 // observer also redirects them until its next fetch, so the redirect counts only if it lasts for CatchUpWindow.
 func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 	pending := s.replicas(func(r replica) bool {
-		return r.comparable() && !r.trusted && !r.Diverged && r.Trail == 0 && r.End == r.leader().End
+		isAtEnd := r.comparable() && r.Trail == 0 && r.End == r.leader().End
+		return isAtEnd && !r.trusted && !r.Diverged && !r.topic.Unreadable
 	})
 
 	began := time.Now()

@@ -57,6 +57,7 @@ func (c *Client) observers(ctx context.Context, s *Snapshot, alive []int32, zooK
 		b.Minimal = view.minimal
 		b.Guarded = view.guarded
 		b.Retention = view.retention
+		b.Rules = view.rules
 		b.uncleanElection = view.uncleanElection
 		b.Unpatched = view.hidden && !view.minimal
 	}
@@ -83,6 +84,7 @@ type observerView struct {
 	// ignored lists the settings among those keys.
 	ignored   []string
 	retention Value[Retention]
+	rules     [len(WriteRules)]RuleValue
 	// uncleanElection is the broker's default for the topics.
 	uncleanElection Value[bool]
 	err             error
@@ -140,10 +142,11 @@ func (c *Client) observerView(ctx context.Context, broker int32, withNode bool) 
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}}
 	if withNode {
+		rules, _ := ruleKeys()
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeBroker,
 			ResourceName: fmt.Sprint(broker),
-			ConfigNames:  append([]string{nodeStateKey, uncleanElection}, retentionKeys...),
+			ConfigNames:  slices.Concat([]string{nodeStateKey, uncleanElection}, retentionKeys, rules),
 		})
 	}
 	resp, err := c.Ask(ctx, broker, req)
@@ -164,6 +167,8 @@ func (c *Client) observerView(ctx context.Context, broker int32, withNode bool) 
 				retention[entry.Name] = *entry.Value
 			case r.ResourceName != "" && entry.Value != nil && entry.Name == uncleanElection:
 				view.uncleanElection = Known(isTrue(*entry.Value))
+			case r.ResourceName != "" && entry.Value != nil && findRule(entry.Name) >= 0:
+				view.rules[findRule(entry.Name)] = RuleValue{*entry.Value, entry.Source != kmsg.ConfigSourceDefaultConfig}
 			case !strings.HasPrefix(entry.Name, observerPrefix):
 			case r.ResourceName != "":
 				node[entry.Name] = lo.FromPtr(entry.Value)

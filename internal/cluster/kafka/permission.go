@@ -9,8 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
-
-	"observer-patch/internal/textutil"
 )
 
 // Wildcard is the resource name of an ACL that covers all topics or all groups. Kafka hides the resources that a
@@ -49,12 +47,6 @@ func OnTopics(topics []string, operations ...kmsg.ACLOperation) []Permission {
 // ToReadGroups returns READ on each group, which also allows committing its offsets.
 func ToReadGroups(groups ...string) []Permission {
 	return permissions(kmsg.ACLResourceTypeGroup, groups, OpRead)
-}
-
-// ToSeeAllTopics returns the permissions without which a snapshot may silently omit topics. Kafka's internal topics
-// are listed explicitly, because a DENY rule may exempt them from the wildcard.
-func ToSeeAllTopics() []Permission {
-	return OnTopics(append([]string{Wildcard}, textutil.InternalTopics...), OpDescribe)
 }
 
 // ToEndTransactions returns the permissions to write markers, and to fence any producer.

@@ -116,6 +116,9 @@ func (c *Client) receivesMetadata(ctx context.Context, broker int32, offset int6
 
 // discover returns the live brokers, as any of them knows them. It also updates kgo's addresses.
 func (c *Client) discover(ctx context.Context) (*kmsg.MetadataResponse, error) {
+	// kgo would try a server that accepts connections, but never answers, for minutes.
+	ctx, cancel := context.WithTimeout(ctx, 2*c.settings.Timeouts.request())
+	defer cancel()
 	attempts := max(hedgeAttempts, len(c.seeds), int(c.brokerCount.Load()))
 	last := c.discovered.Swap(nil)
 	ask := func(ctx context.Context, n int) (*kmsg.MetadataResponse, error) {

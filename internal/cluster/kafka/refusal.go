@@ -38,6 +38,22 @@ func (s *Snapshot) refusals() (refusals []refusal) {
 	return refusals
 }
 
+// markStopped takes the brokers' word for the diverged replicas of the topics whose epochs cannot be read.
+func (s *Snapshot) markStopped() {
+	for broker, state := range s.States {
+		for id := range state.Stopped {
+			p := s.Partition(id.Topic, id.Partition)
+			if p == nil || !s.Topic(id.Topic).Unreadable {
+				continue
+			}
+			if stopped, isCurrent := state.StoppedIn(id, p.LeaderEpoch); isCurrent && p.Leader != None {
+				l := p.addLog(broker)
+				l.Diverged, l.Common = true, Known(stopped.From)
+			}
+		}
+	}
+}
+
 // compareStopped marks the stopped replicas of the minimal profile as diverged, and sets their [Log.Common]. The usual
 // comparison skips a replica that is still in the ISR, and knows nothing of a fork that the leader has forgotten.
 func (in *inspection) compareStopped(ctx context.Context, s *Snapshot) {

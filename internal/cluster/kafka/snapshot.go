@@ -41,6 +41,10 @@ const None int32 = -1
 // Snapshot is the state of a cluster. It is assembled from several requests, and is therefore not atomic.
 type Snapshot struct {
 	ClusterID string
+	// Address lists the bootstrap servers.
+	Address string
+	// Visibility is set only in a snapshot of all topics.
+	Visibility Visibility
 	// Quorum describes the KRaft controllers. It is nil in ZooKeeper mode, and when it is unknown.
 	Quorum *Quorum
 	// NoController reports that brokers respond but that none of them reaches a KRaft controller: the quorum is lost, is
@@ -104,6 +108,8 @@ type Broker struct {
 	OutdatedSettings bool
 	// Retention applies to the topics that do not override it; see [Snapshot.RetentionOf].
 	Retention Value[Retention]
+	// Rules has the value of each of the [WriteRules].
+	Rules [len(WriteRules)]RuleValue
 	// uncleanElection applies to the topics that do not override it; see [Snapshot.UncleanElectionOn].
 	uncleanElection Value[bool]
 }
@@ -128,6 +134,8 @@ type Topic struct {
 	Name string
 	// ID is the topic ID (KIP-516); zero if the cluster has none.
 	ID [16]byte
+	// Unreadable reports that the principal lacks READ on the topic.
+	Unreadable bool
 	// MinISR is the effective min.insync.replicas.
 	MinISR Value[int32]
 	// OwnMinISR reports that the topic overrides the brokers' min.insync.replicas.
@@ -152,6 +160,7 @@ type Topic struct {
 	retentionBytes int64
 	// These report which settings the topic overrides. The other values are those of the broker that has described it.
 	ownRetentionMs, ownRetentionBytes, ownCleanupPolicy, ownUncleanElection bool
+	ownRules                                                                [len(WriteRules)]bool
 	// StrictMinISR reports that leaders enforce a MinISR above the replication factor, as they do before Kafka 3.7.
 	StrictMinISR bool
 	// Partitions are ordered by number.

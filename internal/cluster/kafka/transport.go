@@ -45,6 +45,7 @@ const quotaWindow = 11 * time.Second
 var reads = []kmsg.Key{
 	kmsg.ApiVersions,
 	kmsg.ConsumerGroupDescribe,
+	kmsg.DescribeACLs,
 	kmsg.DescribeCluster,
 	kmsg.DescribeConfigs,
 	kmsg.DescribeGroups,

@@ -264,7 +264,7 @@ func CheckComplete(s *kafka.Snapshot) error {
 	if len(s.Missing) > 0 {
 		return fmt.Errorf("the change depends on information that cannot be read: %s", strings.Join(s.Missing, "; "))
 	}
-	return nil
+	return s.CheckAllVisible()
 }
 
 // PausedWrites returns the names of the writable partitions that will reject writes during their move. Kafka caps

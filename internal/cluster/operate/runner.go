@@ -22,7 +22,10 @@ const (
 	RefusalNotice = "refused: this plan was not applied"
 )
 
-const offlineRisk = "This discards any records that only offline replicas have."
+const (
+	offlineRisk = "This discards any records that only offline replicas have."
+	hiddenRisk  = "Only the visible topics were checked. The observer list and the policy also apply to the hidden ones."
+)
 
 // Runner checks a plan, prints it, asks for confirmation, and runs its steps. All commands that change a cluster use
 // it.
@@ -125,6 +128,9 @@ func (r *Runner) Run(ctx context.Context, client *kafka.Client, s *kafka.Snapsho
 	done, err = r.RunLocal(ctx, ClusterOf(client, s), p, func() error {
 		if err := r.CheckPermissions(ctx, client, p.Needs); err != nil {
 			return err
+		}
+		if s.Visibility.Partial {
+			p.Risks = lo.Union(p.Risks, []string{hiddenRisk})
 		}
 		return r.review(s, p)
 	})

@@ -384,7 +384,7 @@ func checkBrokerStateUnknown(f *facts) *Finding {
 	reason := func(id int32) string { return f.snapshot.States[id].Problem }
 	finding := &Finding{Nodes: f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return reason(b.ID) != "" })}
 	for _, alike := range lo.PartitionBy(finding.Nodes, reason) {
-		finding.explain("Could not ask %s for saved records and rejected writes: %s",
+		finding.explain("Could not read the state of %s: %s",
 			textutil.Brokers(alike), reason(alike[0]))
 	}
 	return ifExplained(finding)

@@ -92,7 +92,9 @@ func replicasBehind(f *facts, match func(fault) bool) *Finding {
 			advice.Forecast{Effect: advice.RemovesForeignThrottle})
 	}
 	isKeptOut := func(r fault) bool { return r.Condition == health.CaughtUp }
-	if o := &f.snapshot.Observers; o.UsesFile() && !o.ZooKeeper && slices.ContainsFunc(faults, isKeptOut) {
+	o := &f.snapshot.Observers
+	if !o.ListOf(kafka.ClusterDefault).Stored && !o.ZooKeeper && slices.ContainsFunc(faults, isKeptOut) {
+		finding.explain("A controller keeps the brokers in its own observer.ids file out of the ISRs.")
 		finding.advise(advice.CheckControllerFiles, advice.Targets{}, advice.Forecast{Effect: advice.AdmitsPromoted})
 	}
 	stalled := lo.Without(f.stalledBrokers(faults), brokersOf(f.faultsWhere(hasFailedDirectory))...)
@@ -192,7 +194,10 @@ func checkObserverInISR(f *facts) *Finding {
 	needed, incomplete := f.replicasWhere(func(p health.Partition, id int32) bool {
 		return p.InISR(id) && p.IsObserver(id) && f.byID[id].Alive && !p.AlwaysPromotes() && p.NeedsObservers()
 	})
-	surplus, complete := f.replicasWhere(health.Partition.IsSurplus)
+	o := &f.snapshot.Observers
+	surplus, complete := f.replicasWhere(func(p health.Partition, id int32) bool {
+		return p.IsSurplus(id) && (!o.UsesFile() || slices.Contains(o.Files[p.Leader].IDs, id)) // the leader decides
+	})
 	finding := &Finding{Nodes: sortedUnion(needed, surplus), Partitions: slices.Concat(incomplete, complete)}
 	if len(needed) > 0 {
 		finding.explain("%s missing in-sync replicas of %s.",

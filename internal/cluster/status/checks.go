@@ -49,6 +49,10 @@ const (
 // checks lists all checks by stage. Findings are printed in this order, so a cause must precede its symptoms.
 var checks = [][]check{
 	nodeStage: {
+		{permissionMissing, Unknown, checkPermissionMissing, allRestarts},
+		{topicsHidden, Unknown, checkTopicsHidden, allRestarts},
+		{topicsExcluded, Note, checkTopicsExcluded, noRestart},
+		{"logs-unread", Risk, checkLogsUnread, noRestart},
 		{"patch-missing", Degraded, checkPatchMissing, noRestart},
 		{"observers-hidden", Unknown, checkObserversHidden, allRestarts},
 		{"roles-hidden", Unknown, checkRolesHidden, allRestarts},
@@ -89,7 +93,7 @@ var checks = [][]check{
 		{"loss-uncertain", Note, checkLossUncertain, noRestart},
 	},
 	replicaStage: {
-		{"own-throttle", Note, checkOwnThrottle, noRestart},
+		{ownThrottle, Note, checkOwnThrottle, noRestart},
 		{logDirectoryFailed, Degraded, checkLogDirectoryFailed, otherRestarts},
 		{"under-replicated", Degraded, checkUnderReplicated, noRestart},
 		{"follower-behind", Degraded, checkFollowerBehind, otherRestarts},
@@ -97,6 +101,7 @@ var checks = [][]check{
 		{"observer-behind", Degraded, checkObserverBehind, otherRestarts},
 		{"observer-copying", Degraded, checkObserverCopying, noRestart},
 		{"retention-shorter", Degraded, checkRetentionShorter, noRestart},
+		{"write-rules-differ", Degraded, checkWriteRulesDiffer, noRestart},
 		{"old-copy-kept", Degraded, checkOldCopyKept, noRestart},
 		{"leader-starts-late", Degraded, checkLeaderStartsLate, noRestart},
 		{"replica-starts-late", Degraded, checkReplicaStartsLate, noRestart},
@@ -131,7 +136,6 @@ var checks = [][]check{
 		{promotionOpen, Note, checkPromotionOpen, noRestart},
 	},
 	configStage: {
-		{"minimal-profile", Risk, checkMinimalProfile, noRestart},
 		{"settings-ignored", Degraded, checkSettingsIgnored, noRestart},
 		{"listed-broker-absent", Note, checkListedBrokerAbsent, noRestart},
 		{"listed-rack-empty", Degraded, checkListedRackEmpty, noRestart},
@@ -173,6 +177,7 @@ const (
 	maxLagExceeded         ID = "max-lag-exceeded"
 	noLeader               ID = "no-leader"
 	promotionOpen          ID = "promotion-open"
+	ownThrottle            ID = "own-throttle"
 	quorumLost             ID = "quorum-lost"
 	replicaDiverged        ID = "replica-diverged"
 	rolesAmbiguous         ID = "roles-ambiguous"
@@ -184,7 +189,7 @@ const (
 func runChecks(f *facts) Findings {
 	findings := Findings{}
 	for i, group := range checks {
-		if f.patchErr != nil && slices.Contains([]stage{replicaStage, placementStage, configStage}, stage(i)) {
+		if !f.knowsRoles() && slices.Contains([]stage{replicaStage, placementStage, configStage}, stage(i)) {
 			continue
 		}
 		for _, c := range group {

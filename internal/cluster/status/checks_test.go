@@ -267,7 +267,6 @@ func TestRisksLeaveTheVerdictAlone(t *testing.T) {
 			cluster: caughtUp + "\n config max.lag.ms=5000",
 			risk:    "max-lag-one-copy",
 		},
-		{name: "the minimal profile", cluster: caughtUp + "\n minimal", risk: "minimal-profile"},
 		{name: "another tool's throttle", cluster: caughtUp + "throttled=0:4", risk: "leftover-throttle"},
 		{name: "a single controller", cluster: caughtUp + "\n controllers 1", risk: "rack-loss"},
 		{name: "controllers in unknown racks", cluster: caughtUp + "\n controllers 101 102 103", risk: "quorum-placement"},

@@ -89,8 +89,10 @@ func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
 		Cluster:   s.ClusterID,
 		Quorum:    NewQuorum(s, o.ControllerRacks),
 		Observers: settingsOf(s, kafka.ClusterDefault),
-		Overrides: lo.Map(s.Observers.Overrides(), func(t string, _ int) ObserverSettings { return settingsOf(s, t) }),
-		Brokers:   make([]Broker, len(s.Brokers)),
+		Overrides: lo.FilterMap(s.Observers.Overrides(), func(t string, _ int) (ObserverSettings, bool) {
+			return settingsOf(s, t), !s.Visibility.Partial || s.Topic(t) != nil
+		}),
+		Brokers: make([]Broker, len(s.Brokers)),
 		// Empty lists encode as [], not as null.
 		Racks:      []RackImpact{},
 		Trouble:    []Partition{},
@@ -134,7 +136,7 @@ func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
 	if f.minimal {
 		f.divergence.restore, f.divergence.obstacles = restoreAdvice(s)
 	}
-	if f.patchErr != nil {
+	if !f.knowsRoles() {
 		f.forgetRoles()
 	}
 	return f
@@ -317,6 +319,8 @@ func (f *facts) analyzeDivergence() {
 		d.rescue.Goal = advice.RestoreOffsets
 	}
 }
+
+func (f *facts) knowsRoles() bool { return f.patchErr == nil && !f.snapshot.Observers.Unknown }
 
 // forgetRoles discards the figures that depend on which replicas are observers.
 func (f *facts) forgetRoles() {

@@ -15,14 +15,6 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-func checkMinimalProfile(f *facts) *Finding {
-	if !f.minimal {
-		return nil
-	}
-	return (&Finding{Nodes: f.snapshot.MinimalBrokers()}).explain("The minimal profile has no lag limit, lease or " +
-		"site failover, and saves no records to files.")
-}
-
 // checkSettingsIgnored finds the settings that remain from the full profile, or that were meant for it.
 func checkSettingsIgnored(f *facts) *Finding {
 	keys := f.snapshot.IgnoredSettings

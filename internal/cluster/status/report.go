@@ -35,7 +35,19 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 	f := newFacts(s, o, operate.CheckPatch(s))
 	r := &Report{Summary: f.Summary, Findings: runChecks(f), Advice: []advice.Procedure{}, DoNot: []string{}}
 	r.Verdict, r.Headline = verdict(f, r.Findings)
+	if r.Findings.has(topicsExcluded) {
+		r.Headline += " (visible topics only)"
+	}
 	r.Findings = withoutDistractions(f, r.Findings)
+
+	// A throttle harms no healthy cluster, and watch removes its own. Advice to cancel would look like a fault.
+	for i, finding := range r.Findings {
+		if finding.ID == ownThrottle && r.Verdict == OK {
+			r.Findings[i].Advice = nil
+			r.Findings[i].explain("A replication throttle from observerctl is still set. A running watch removes its own, "+
+				"and %s removes the others.", advice.Step{Kind: advice.CancelReassignment})
+		}
+	}
 
 	var advised []advice.Step
 	// Give advice only if all brokers have the patch. Without it, the observers are unknown, and a healthy
@@ -98,13 +110,14 @@ const (
 	recoveryOpen      title = "RECOVERY IS OPEN"
 	degraded          title = "DEGRADED"
 	protectionUnknown title = "PROTECTION IS UNKNOWN"
+	viewPartial       title = "STATE IS UNKNOWN"
 	noPartitions      title = "NO PARTITIONS"
 )
 
 // titles ranks the titles, the most important first. It selects the headline among findings of the same severity.
 var titles = []title{
 	writesFailing, writesHanging, cannotReach, noController, logsLost, recordsLost,
-	writesMayFail, recoveryOpen, degraded, protectionUnknown, noPartitions,
+	writesMayFail, recoveryOpen, degraded, viewPartial, protectionUnknown, noPartitions,
 }
 
 // verdict returns the worst severity, and a headline for the most important finding with that severity.
@@ -191,6 +204,8 @@ func chooseSteps(f *facts, findings Findings) []advice.Step {
 	repairs := findings.in(nodeStage, replicaStage, recoveryStage).advice()
 	cleanup := findings.in(configStage).advice()
 	switch {
+	case f.snapshot.Observers.Unknown && findings.has(permissionMissing): // other advice would be a guess
+		return findings.adviceOf(permissionMissing)
 	case f.snapshot.NoController: // nothing else can be done without a controller
 		return findings.adviceOf(controllerUnresponsive, quorumLost)
 	case f.rejecting() > 0:

@@ -78,14 +78,16 @@ func CanRestart(s *kafka.Snapshot, ids []int32, o Options) (*RestartCheck, error
 	for _, finding := range runChecks(f) {
 		blocks := blocksRestart(f, finding, ids)
 		// Drop the advice. It has not passed through chooseAdvice, and may include steps that are not safe yet.
-		finding.Advice = nil
+		if finding.ID != permissionMissing {
+			finding.Advice = nil
+		}
 		if len(finding.Details) == 0 {
 			finding.Details = []string{sentence(finding.Summary)}
 		}
 		switch {
 		case blocks:
 			result.Blockers = append(result.Blockers, finding)
-		case finding.ID == clockAhead || finding.ID == clockBehind:
+		case finding.ID == clockAhead || finding.ID == clockBehind || finding.ID == topicsExcluded:
 			result.Risks = append(result.Risks, finding)
 		}
 	}

@@ -3,6 +3,8 @@ package status
 import (
 	"fmt"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
@@ -153,13 +155,17 @@ func (p Protection) String() string {
 // ObserverSettings are the effective observer settings of a topic or, if Topic is empty, the cluster defaults.
 type ObserverSettings struct {
 	Topic string `json:"topic,omitempty"`
+	// Unknown is set if the settings could not be read. The other fields are then meaningless.
+	Unknown bool `json:"unknown,omitempty"`
 	// Set reports whether the cluster's configuration has a list, and FromFile whether the observer.ids files apply.
-	Set       bool             `json:"set"`
-	FromFile  bool             `json:"fromFile,omitempty"`
-	Brokers   []int32          `json:"brokers"`
-	Racks     []string         `json:"racks"`
-	Promotion kafka.Policy     `json:"promotion"`
-	Count     kafka.Value[int] `json:"count"`
+	Set      bool `json:"set"`
+	FromFile bool `json:"fromFile,omitempty"`
+	// IgnoresFiles is set if the stored list overrides observer.ids files that have other brokers.
+	IgnoresFiles bool             `json:"ignoresFiles,omitempty"`
+	Brokers      []int32          `json:"brokers"`
+	Racks        []string         `json:"racks"`
+	Promotion    kafka.Policy     `json:"promotion"`
+	Count        kafka.Value[int] `json:"count"`
 	// MaxLagMs and LeaseMs are absent if they are off.
 	MaxLagMs int64 `json:"maxLagMs,omitempty"`
 	LeaseMs  int64 `json:"leaseMs,omitempty"`
@@ -167,15 +173,18 @@ type ObserverSettings struct {
 
 func settingsOf(s *kafka.Snapshot, topic string) ObserverSettings {
 	o := s.Observers.Of(topic)
+	filesDiffer := !lo.EveryBy(lo.Values(s.Observers.Files), o.List.Value.Equal)
 	return ObserverSettings{
-		Topic:     topic,
-		Set:       o.List.Stored,
-		FromFile:  !o.List.Stored && s.Observers.UsesFile(),
-		Promotion: o.Promotion,
-		Count:     o.Count,
-		MaxLagMs:  o.MaxLag.Value.Milliseconds(),
-		LeaseMs:   o.Lease.Value.Milliseconds(),
-		Brokers:   append([]int32{}, o.List.Value.IDs...),
-		Racks:     append([]string{}, o.List.Value.Racks...),
+		IgnoresFiles: topic == kafka.ClusterDefault && o.List.Stored && filesDiffer,
+		Topic:        topic,
+		Unknown:      s.Observers.Unknown,
+		Set:          o.List.Stored,
+		FromFile:     !o.List.Stored && s.Observers.UsesFile(),
+		Promotion:    o.Promotion,
+		Count:        o.Count,
+		MaxLagMs:     o.MaxLag.Value.Milliseconds(),
+		LeaseMs:      o.Lease.Value.Milliseconds(),
+		Brokers:      append([]int32{}, o.List.Value.IDs...),
+		Racks:        append([]string{}, o.List.Value.Racks...),
 	}
 }

@@ -151,7 +151,7 @@ func (now situation) nextDemotion() (*action, error) {
 	if now.PromotedAt.After(now.cooldownStart) {
 		return nil, fmt.Errorf("cannot demote: the cooldown began at %s", now.PromotedAt.UTC().Format(time.RFC3339))
 	}
-	if err := cmp.Or(configUnsettled(now.s), operate.CheckPatch(now.s)); err != nil {
+	if err := cmp.Or(configUnsettled(now.s), operate.CheckPatch(now.s), now.s.CheckVisible()); err != nil {
 		return nil, fmt.Errorf("cannot demote: %w", err)
 	}
 	return &action{

@@ -32,6 +32,7 @@ var (
 	lastSuccess   = gauge("last_success_timestamp_seconds", "End of the last successful scan, or 0.")
 	scanDuration  = gauge("scan_duration_seconds", "Duration of the last scan.")
 	auditWritable = gauge("audit_log_writable", "Whether the audit log can be written. If 0, watch does not act.")
+	unauthorized  = gauge("missing_permissions", "ACLs that --promote or --protect needs, and that watch lacks.")
 	promotions    = gauge("promotions", "Promotion policies that watch has turned on, and not yet restored.")
 )
 
@@ -71,6 +72,7 @@ type Metrics struct {
 
 	mu               sync.Mutex
 	cluster, journal series
+	permissions      series
 	succeeded        time.Time
 	duration         time.Duration
 }
@@ -108,7 +110,7 @@ func (*Metrics) Describe(chan<- *prometheus.Desc) {}
 func (m *Metrics) Collect(out chan<- prometheus.Metric) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	all := slices.Clone(m.journal)
+	all := slices.Concat(m.journal, m.permissions)
 	maxAge := m.options.Interval + m.options.Timeout + recheckDelay
 	up := m.cluster != nil && time.Since(m.succeeded) <= maxAge
 	if up {
@@ -167,6 +169,13 @@ func (m *Metrics) recordJournal(writable bool, promoted int) {
 	m.journal = nil
 	m.journal.flag(auditWritable, writable)
 	m.journal.count(promotions, promoted)
+}
+
+func (m *Metrics) recordPermissions(missing int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.permissions = nil
+	m.permissions.count(unauthorized, missing)
 }
 
 // series is a list of gauge values.

@@ -141,6 +141,9 @@ func (w *Watcher) Scan(ctx context.Context) (pause time.Duration) {
 	report := status.NewReport(s, w.options.Status)
 	w.Metrics.recordScan(start, s, report)
 	w.logState(report)
+	if !s.HasSilentNode() {
+		defer w.checkPermissions(ctx) // last, so that it does not delay a promotion
+	}
 	if err := w.record(s); err != nil {
 		w.logChange(actionSubject, slog.LevelWarn, "blocked", "reason", err.Error())
 		return w.options.Interval

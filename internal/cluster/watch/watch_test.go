@@ -97,7 +97,11 @@ func (f *fixture) restart() {
 }
 
 func (f *fixture) watch(journal *watch.Journal, o watch.Options) {
-	connect := func() (*kafka.Client, error) { return kafka.NewClient(f.Cluster), nil }
+	connect := func() (*kafka.Client, error) {
+		client := kafka.NewClient(f.Cluster)
+		client.SetScope(kafka.Scope{Reporting: true})
+		return client, nil
+	}
 	f.watcher = watch.New(connect, journal, watch.NewLogger(&f.log), o)
 }
 
@@ -337,6 +341,22 @@ var rules = map[string]func(f *fixture){
 		f.scan(0, on)
 		f.Start(1, 2)
 		f.scan(time.Hour, on)
+	},
+	"a missing permission shows before an outage": func(f *fixture) {
+		f.Deny(fakekafka.Denial(kafka.OnCluster(kafka.OpAlterConfigs)[0]))
+		f.scan(0, off)
+		require.Contains(f, f.metrics(), "missing_permissions 1")
+		f.Deny()
+		f.scan(0, off)
+		require.Contains(f, f.metrics(), "missing_permissions 0")
+	},
+	"hidden topics do not prevent a promotion, but its end": func(f *fixture) {
+		f.Deny(fakekafka.Denial(kafka.OnTopics([]string{"cards"}, kafka.OpDescribe)[0]))
+		f.failOver()
+		f.Start(1, 2)
+		f.scan(time.Hour, on)
+		f.Deny()
+		f.scan(time.Hour, off)
 	},
 	"no action without the audit log": func(f *fixture) {
 		require.NoError(f, os.Remove(f.auditLog()))

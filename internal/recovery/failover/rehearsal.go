@@ -264,7 +264,7 @@ func (r *rehearsalRun) checkFencing() Finding {
 
 func (r *rehearsalRun) checkPermissions() Finding {
 	if len(r.MissingPermissions) > 0 {
-		return failed("you need %s", operate.DescribePermissions(r.MissingPermissions))
+		return failed("you need %s", kafka.DescribePermissions(r.MissingPermissions))
 	}
 	return passed("this principal may run the failover")
 }

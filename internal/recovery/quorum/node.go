@@ -49,7 +49,7 @@ type node struct {
 
 // loadNode reads a controller's properties. All errors are [errkind.Invalid].
 func loadNode(path string) (*node, error) {
-	config, err := auth.Load(path)
+	config, err := auth.LoadServer(path)
 	if err != nil {
 		return nil, errkind.Invalid.Wrap(err)
 	}

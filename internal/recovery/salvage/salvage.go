@@ -135,11 +135,10 @@ func Run(
 	if o.WriteOff {
 		question = "Write off these records?"
 	}
-	var needs []kafka.Permission
-	if s.Store.HasUnseenTopics() { // the run would close the recovery as if those topics had been deleted
-		needs = kafka.ToSeeAllTopics()
+	if err := s.Snapshot.CheckAllVisible(); err != nil && s.Store.HasUnseenTopics() {
+		return result, err // the run would close the recovery as if those topics had been deleted
 	}
-	err = s.Approve(ctx, plan, operate.Plan{Needs: needs, Question: question, Steps: s.steps(plan.Groups.names)})
+	err = s.Approve(ctx, plan, operate.Plan{Question: question, Steps: s.steps(plan.Groups.names)})
 	if s.DryRun {
 		result.Groups = plan.Groups.Changes
 		s.adviseAfterDryRun(plan.Records.Outstanding)

@@ -57,13 +57,18 @@ func (o operator) grantACLs() {
 // grantedACLs is the number of ACLs that grantACLs creates.
 const grantedACLs = 11
 
-func (o operator) createACLs(acls *kadm.ACLBuilder) {
+// createACLs returns how many ACLs it has created. Their patterns are literal by default.
+func (o operator) createACLs(acls *kadm.ACLBuilder) int {
 	o.Helper()
-	results, err := o.Admin.CreateACLs(o.Context(), acls.ResourcePatternType(kadm.ACLPatternLiteral))
+	if acls.ValidateCreate() != nil {
+		acls.ResourcePatternType(kadm.ACLPatternLiteral)
+	}
+	results, err := o.Admin.CreateACLs(o.Context(), acls)
 	require.NoError(o, err)
 	for _, r := range results {
 		require.NoError(o, r.Err)
 	}
+	return len(results)
 }
 
 // awaitACLs waits until the authorizer of every broker has this many ACLs.

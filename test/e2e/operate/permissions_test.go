@@ -31,13 +31,11 @@ func (o operator) lackPermissions() {
 	restore := o.deny(
 		kadm.NewACLs().Clusters().Operations(kadm.OpAlter),
 		kadm.NewACLs().Topics("orders").Operations(kadm.OpAlterConfigs),
-		kadm.NewACLs().Topics("__consumer_offsets").Operations(kadm.OpDescribe),
 		kadm.NewACLs().Groups("billing").Operations(kadm.OpRead),
 	)
 	denied := slices.Concat(
 		kafka.OnCluster(kafka.OpAlter),
 		kafka.OnTopics([]string{"orders"}, kafka.OpAlterConfigs),
-		kafka.OnTopics([]string{"__consumer_offsets"}, kafka.OpDescribe),
 	)
 	for _, flag := range []string{"--dry-run", "--yes"} {
 		var outcome observerctl.Outcome
@@ -49,7 +47,7 @@ func (o operator) lackPermissions() {
 	require.Equal(o, kafka.ToReadGroups("billing"), missing(kafka.ToReadGroups(kafka.Wildcard, "billing", "shipping")))
 	restore()
 
-	wildcards := slices.Concat(kafka.ToSeeAllTopics(), kafka.ToReadGroups(kafka.Wildcard))
+	wildcards := slices.Concat(kafka.OnTopics([]string{kafka.Wildcard}, kafka.OpDescribe), kafka.ToReadGroups(kafka.Wildcard))
 	require.Empty(o, missing(wildcards))
 	restore = o.deny(
 		kadm.NewACLs().Topics("*").Operations(kadm.OpDescribe),

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -13,6 +14,7 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -76,6 +78,9 @@ func (c *Changer) Perform(env *Env, run func(*Env) error) (Outcome, error) {
 	c.advice = []advice.Procedure{}
 
 	err := run(textEnv)
+	if denied, ok := errors.AsType[*kafka.PermissionError](err); ok {
+		c.Runner.MissingPermissions = denied.Missing
+	}
 	outcome := Outcome{Record: c.Runner.Record, Advice: c.advice}
 	if err != nil {
 		outcome.Progress = c.Copies.Latest

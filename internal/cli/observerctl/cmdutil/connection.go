@@ -3,6 +3,7 @@ package cmdutil
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 
@@ -18,6 +19,7 @@ import (
 // Connection holds the flags that select a cluster.
 type Connection struct {
 	Settings kafka.Settings
+	Scope    kafka.Scope
 	// ShortTimeouts makes the client stop waiting for an unresponsive node early. The commands that end an outage set it,
 	// because waiting would prolong the outage.
 	ShortTimeouts bool
@@ -28,6 +30,7 @@ func (c *Connection) AddFlags(f *pflag.FlagSet) {
 	c.AddAddressFlags(f)
 	f.StringVar(&c.Settings.Context, "context", "",
 		"name of a saved context (default: the current one)")
+	f.BoolVar(&c.Scope.VisibleOnly, "visible-topics-only", false, "accept that ACLs may hide topics from you")
 }
 
 // AddAddressFlags registers the flags that a context stores.
@@ -48,12 +51,16 @@ func (c *Connection) Connect(env *Env) (*kafka.Client, error) {
 
 // Connector selects the cluster once, and returns a function that connects to it with the current credentials.
 func (c *Connection) Connector(env *Env) (func() (*kafka.Client, error), error) {
+	if c.Scope.VisibleOnly {
+		fmt.Fprintln(env.Err, "topics: only those that this principal may describe")
+	}
+	configure := func(client *kafka.Client) *kafka.Client {
+		client.SetScope(c.Scope)
+		client.LogRequests(env.Log)
+		return client
+	}
 	if env.Transport != nil {
-		return func() (*kafka.Client, error) {
-			client := kafka.NewClient(env.Transport)
-			client.LogRequests(env.Log)
-			return client, nil
-		}, nil
+		return func() (*kafka.Client, error) { return configure(kafka.NewClient(env.Transport)), nil }, nil
 	}
 
 	s, err := contexts.Resolve(c.Settings)
@@ -80,9 +87,7 @@ func (c *Connection) Connector(env *Env) (func() (*kafka.Client, error), error) 
 		if err != nil {
 			return nil, errkind.Invalid.Wrap(err)
 		}
-
-		client.LogRequests(env.Log)
-		return client, nil
+		return configure(client), nil
 	}, nil
 }
 
@@ -97,6 +102,10 @@ func (c *Changer) ConnectIf(
 	}
 
 	s, err := client.Inspect(ctx, topics...)
+	if denied, ok := errors.AsType[*kafka.PermissionError](err); ok {
+		c.Runner.Cluster = operate.Cluster{Name: client.Name(), ID: denied.ClusterID}
+		c.Runner.Introduce()
+	}
 	if err != nil {
 		client.Close()
 		return nil, nil, err
@@ -121,6 +130,7 @@ func (c *Connection) Flags() advice.Connection {
 		Bootstrap:     c.Settings.Bootstrap,
 		CommandConfig: c.Settings.CommandConfig,
 		Context:       c.Settings.Context,
+		VisibleOnly:   c.Scope.VisibleOnly,
 	}
 }
 

@@ -77,12 +77,6 @@ func (o *recoveryOptions) execute(
 	screen := &recoveryScreen{recoveryOptions: o, env: env, progress: textutil.Progress{Out: env.Err}}
 	defer screen.progress.Clear()
 	err := command(client, s, screen)
-
-	// Kafka hides the topics that the principal may not describe. Before reporting that there is nothing to do,
-	// check that all topics are visible.
-	if err == nil && len(o.Runner.Steps) == 0 && len(selection) == 0 {
-		err = o.Runner.CheckPermissions(ctx, client, kafka.ToSeeAllTopics())
-	}
 	return cmp.Or(err, screen.err)
 }
 
@@ -134,8 +128,8 @@ that, the hold expires.
 Requires the full profile of the patch. To elect leaders without moving to another site, use 'observerctl elect',
 which works with both profiles.
 
-Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, ALTER_CONFIGS on the topics, READ on all
-groups, WRITE on all transactional IDs, and the ACLs of 'observerctl status'.`,
+Requires ALTER, ALTER_CONFIGS and CLUSTER_ACTION on the cluster, READ and ALTER_CONFIGS on the topics, READ on
+all groups, WRITE on all transactional IDs, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl failover --to west --dry-run
   observerctl failover --to west --fenced orders payments`,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -39,7 +39,7 @@ original offsets are never appended to it.
 
 Without --all, a second run writes duplicates. Producers may also have resent some of the records.
 
-Requires the full profile of the patch, WRITE on the destination, and the ACLs of 'observerctl status'.`,
+Requires the full profile of the patch, READ and WRITE on the destination, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl salvage copy incident --all
   observerctl salvage copy incident orders --to orders
   observerctl salvage copy incident payments --to payments-lost`,

@@ -39,7 +39,8 @@ func newSalvageExport(env *cmdutil.Env) *cobra.Command {
 		Long: `Export the records that online replicas have and their leaders lack, without changing the cluster. With
 --log-dir, export a broker's *.saved.log files instead.
 
-Requires the full profile of the patch, and the ACLs of 'observerctl status'. With --log-dir, it requires only read
+Requires the full profile of the patch, READ on the topics, and the ACLs of 'observerctl status'.
+With --log-dir, it requires only read
 permission on the log directories.`,
 		Example: `  observerctl salvage export --export-dir incident
   observerctl salvage export orders --log-dir /var/lib/kafka/data --export-dir incident`,

@@ -35,7 +35,7 @@ func newSalvageReport(env *cmdutil.Env) *cobra.Command {
 		Long: `Show which records the latest recovery has exported, and which transactions have an unknown outcome. The
 report also shows how far to rewind consumers that store offsets outside Kafka.
 
-Requires the full profile of the patch, and the ACLs of 'observerctl status'.`,
+Requires the full profile of the patch, READ on the topics, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl salvage report
   observerctl salvage report -o json`,
 		Args: cobra.NoArgs,

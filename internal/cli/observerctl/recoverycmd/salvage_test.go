@@ -119,7 +119,9 @@ func TestSalvageDoesNotCloseTheRecoveryOfAHiddenTopic(t *testing.T) {
 		hidden := kafka.OnTopics([]string{kafka.Wildcard, "payments"}, kafka.OpDescribe)
 		c.Deny(fakekafka.Denial(hidden[0]), fakekafka.Denial(hidden[1]))
 
-		require.Equal(c.T, hidden[:1], c.Advised(exit.Refused, "salvage orders").MissingPermissions)
+		for _, line := range []string{"salvage orders", "salvage orders --visible-topics-only"} {
+			require.Contains(c.T, c.Advised(exit.Refused, line).MissingPermissions, hidden[0])
+		}
 
 		c.Deny()
 		c.DeleteTopic("payments")

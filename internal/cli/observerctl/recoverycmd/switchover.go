@@ -45,7 +45,7 @@ demotions that you have made since. A new broker gets the role of the broker tha
 Requires the full profile of the patch. With the minimal one, promote the brokers of the new site, and then demote
 those of the old one.
 
-Requires ALTER and ALTER_CONFIGS on the cluster, and the ACLs of 'observerctl status'.`,
+Requires ALTER and ALTER_CONFIGS on the cluster, READ on the topics, and the ACLs of 'observerctl status'.`,
 		Example: `  observerctl switchover --to west --all --dry-run
   observerctl switchover --to east-a,east-b orders payments
   observerctl switchover --failback`,

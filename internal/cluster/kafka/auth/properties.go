@@ -25,14 +25,21 @@ type Properties struct {
 
 // Load reads a client.properties, and applies its config providers. Without a byte order mark, the file is in
 // ISO 8859-1, as for Kafka's scripts. Errors include the file's path.
-func Load(path string) (Properties, error) {
+func Load(path string) (Properties, error) { return load(path, checkNotPlaintextByMistake) }
+
+// LoadServer is like [Load], for the configuration of a broker or a controller.
+func LoadServer(path string) (Properties, error) {
+	return load(path, func([]byte, map[string]string) error { return nil })
+}
+
+func load(path string, check func(text []byte, written map[string]string) error) (Properties, error) {
 	text, err := textutil.ReadFile(path, maxFileBytes, charmap.ISO8859_1)
 	if err != nil {
 		return Properties{}, err
 	}
 
 	written, err := javaconf.ParseProperties(string(text))
-	if err := cmp.Or(err, checkNotPlaintextByMistake(text, written)); err != nil {
+	if err := cmp.Or(err, check(text, written)); err != nil {
 		return Properties{}, fmt.Errorf("%s: %w", path, err)
 	}
 

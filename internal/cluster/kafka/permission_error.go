@@ -1,0 +1,91 @@
+package kafka
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
+)
+
+// PermissionError is a refusal because of the principal's ACLs. Its message has the commands that grant them.
+type PermissionError struct {
+	error
+	Missing []Permission
+	// ClusterID is set if the error comes from a snapshot.
+	ClusterID string
+}
+
+func (e *PermissionError) Unwrap() error { return e.error }
+
+// RefuseWithout returns a [PermissionError] for a change, or nil if no permission is missing.
+func (c *Client) RefuseWithout(missing []Permission) error {
+	if len(missing) == 0 {
+		return nil
+	}
+	return newPermissionError(missing, c.address(), "nothing was changed")
+}
+
+func (s *Snapshot) permissionError(missing []Permission, problem string) error {
+	err := newPermissionError(missing, s.Address, problem)
+	err.ClusterID = s.ClusterID
+	return err
+}
+
+func newPermissionError(missing []Permission, address, problem string) *PermissionError {
+	if len(missing) > 0 {
+		problem += fmt.Sprintf(". You need %s, which an administrator can grant", DescribePermissions(missing))
+	}
+	err := advice.ErrorWithSteps(problem, GrantSteps(missing, address))
+	return &PermissionError{error: errkind.Refused.Wrap(err), Missing: missing}
+}
+
+// GrantSteps returns the commands that grant the permissions, on the broker at the given address.
+func GrantSteps(permissions []Permission, address string) []advice.Step {
+	return lo.Map(byOperation(permissions), func(alike []Permission, _ int) advice.Step {
+		acl := advice.ACL{Resource: alike[0].Resource.String(), Operation: alike[0].Operation.String()}
+		acl.Names = lo.Without(namesOf(alike), "")
+		return advice.Step{Kind: advice.Grant, Targets: advice.Targets{ACL: &acl, Via: address}}
+	})
+}
+
+// DescribePermissions returns a phrase such as "ALTER on the cluster; READ on the topics orders and payments".
+func DescribePermissions(permissions []Permission) string {
+	var parts []string
+	for _, alike := range byOperation(permissions) {
+		parts = append(parts, fmt.Sprintf("%s on %s", alike[0].Operation, describeResources(alike)))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// byOperation groups the permissions that differ only in their names.
+func byOperation(permissions []Permission) [][]Permission {
+	return lo.PartitionBy(permissions, func(p Permission) Permission {
+		return Permission{Resource: p.Resource, Operation: p.Operation}
+	})
+}
+
+// namesOf returns the names of the resources, or only the wildcard, which covers the others.
+func namesOf(alike []Permission) []string {
+	names := lo.Map(alike, func(p Permission, _ int) string { return p.Name })
+	if slices.Contains(names, Wildcard) {
+		return []string{Wildcard}
+	}
+	return names
+}
+
+func describeResources(alike []Permission) string {
+	kind := strings.ReplaceAll(strings.ToLower(alike[0].Resource.String()), "_id", " ID")
+	switch names := namesOf(alike); {
+	case names[0] == Wildcard:
+		return fmt.Sprintf("all %ss ('*')", kind)
+	case len(names) == 1:
+		return strings.TrimSpace("the " + kind + " " + names[0])
+	default:
+		return fmt.Sprintf("the %ss %s", kind, textutil.JoinFirst(names))
+	}
+}

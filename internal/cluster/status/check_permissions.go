@@ -1,0 +1,58 @@
+package status
+
+import (
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/textutil"
+)
+
+// This file contains the checks for what the principal may not see.
+
+const (
+	permissionMissing ID = "permission-missing"
+	topicsHidden      ID = "topics-hidden"
+	topicsExcluded    ID = "topics-excluded"
+)
+
+// checkPermissionMissing ignores the ACLs on all topics if the operator has chosen the visible ones, and those suffice.
+func checkPermissionMissing(f *facts) *Finding {
+	s := f.snapshot
+	missing := s.Visibility.Missing
+	if len(missing) == 0 || s.Visibility.Accepted && len(s.Missing) == 0 {
+		return nil
+	}
+	finding := &Finding{Advice: kafka.GrantSteps(missing, s.Address)}
+	return finding.explain("This principal lacks %s.", kafka.DescribePermissions(missing))
+}
+
+func checkTopicsHidden(f *facts) *Finding {
+	v := f.snapshot.Visibility
+	if !v.Partial || v.Accepted {
+		return nil
+	}
+	finding := &Finding{title: viewPartial, Summary: "topics may be hidden from this principal"}
+	finding.explain("Kafka omits the topics that a principal may not describe, so their state is unknown.")
+	if len(v.Missing) == 0 {
+		finding.Summary = "topics are hidden from this principal"
+		finding.explain("%s.", kafka.HowToFindHidden)
+	}
+	return finding.explain("To work with the others, add --visible-topics-only.")
+}
+
+func checkTopicsExcluded(f *facts) *Finding {
+	if v := f.snapshot.Visibility; !v.Partial || !v.Accepted {
+		return nil
+	}
+	return new(Finding).explain("This covers only the %s that this principal may describe.",
+		textutil.Count(len(f.snapshot.Topics), "topic"))
+}
+
+func checkLogsUnread(f *facts) *Finding {
+	var names []string
+	for _, t := range f.snapshot.Topics {
+		if t.Unreadable {
+			names = append(names, t.Name)
+		}
+	}
+	return aboutTopics(names, "Without READ on %s, replicas are compared by their offsets. A replica that stops "+
+		"fetching an idle partition is noticed only after the next write.")
+}
