@@ -164,7 +164,7 @@ func TestThePlanNamesAGroupThatHasLostItsOnlyCommitOfAPartition(t *testing.T) {
 		c.Kill(1, 2, 3)
 		c.Resume(4)
 
-		c.RunReadOnly(exit.Done, "elect --fenced --dry-run", "skips all existing records: billing")
+		c.RunReadOnly(exit.Done, "elect --fenced --dry-run", "such a commit: billing")
 	})
 }
 

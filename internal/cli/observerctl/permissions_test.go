@@ -73,7 +73,8 @@ func TestAMissingPermissionComesWithItsCommand(t *testing.T) {
 		report := c.Status(exit.Failed)
 		require.Equal(c.T, status.Unknown, report.Verdict)
 		require.True(c.T, report.Observers.Unknown)
-		require.Equal(c.T, &advice.ACL{Resource: "CLUSTER", Operation: "DESCRIBE_CONFIGS"}, report.Advice[0].Steps[0].Targets.ACL)
+		granted := report.Advice[0].Steps[0].Targets.ACL
+		require.Equal(c.T, &advice.ACL{Resource: "CLUSTER", Operation: "DESCRIBE_CONFIGS"}, granted)
 
 		deny(c, kafka.ToReadGroups(kafka.Wildcard))
 		c.RunReadOnly(exit.Refused, "elect --dry-run",

@@ -112,8 +112,9 @@ func (plan *Plan) applicationRisks() (risks []string) {
 		"records: %s.", groupsWhere(func(g group.Group) bool { return !g.Subscribed && len(g.Affected) > 0 }))
 	if slices.ContainsFunc(plan.Elections, func(e triage.Election) bool { return e.Topic == group.OffsetsTopic }) {
 		isFirst := func(c group.Change) bool { return !c.From.Known }
-		add("These groups have no commit for some partitions, or have lost it. There they start at auto.offset.reset, "+
-			"which by default skips all existing records: %s.", groupsWhere(func(g group.Group) bool {
+		risks = append(risks, "A group that has lost its only commit of a partition starts there at auto.offset.reset, "+
+			"which by default skips all existing records.")
+		add("These groups lack such a commit: %s.", groupsWhere(func(g group.Group) bool {
 			return g.Subscribed && (!g.HasCommits || slices.ContainsFunc(g.Changes, isFirst))
 		}))
 	}

@@ -41,7 +41,8 @@ type Visibility struct {
 
 // ToMonitor returns the least permissions with which a snapshot is complete.
 func ToMonitor() []Permission {
-	return slices.Concat(OnCluster(OpDescribe, OpDescribeConfigs), OnTopics([]string{Wildcard}, OpDescribe, OpDescribeConfigs))
+	operations := []kmsg.ACLOperation{OpDescribe, OpDescribeConfigs}
+	return append(OnCluster(operations...), OnTopics([]string{Wildcard}, operations...)...)
 }
 
 // HowToFindHidden explains a [Visibility] that is partial although no permission is missing.
@@ -78,7 +79,8 @@ type datedVisibility struct {
 
 func (c *Client) visibility(ctx context.Context, s *Snapshot) (Visibility, error) {
 	// During an outage, a quick answer matters more.
-	if last := c.lastVisibility.Load(); last != nil && (time.Since(last.readAt) < visibilityLifetime || s.HasSilentNode()) {
+	last := c.lastVisibility.Load()
+	if last != nil && (time.Since(last.readAt) < visibilityLifetime || s.HasSilentNode()) {
 		return last.Visibility, nil
 	}
 	v, err := c.readVisibility(ctx, s)
@@ -102,7 +104,8 @@ func (c *Client) readVisibility(ctx context.Context, s *Snapshot) (v Visibility,
 	if v.Missing, err = c.MissingPermissions(ctx, ToMonitor()); err != nil {
 		return v, err
 	}
-	if v.Partial = slices.ContainsFunc(v.Missing, func(p Permission) bool { return p.Operation == OpDescribe }); v.Partial {
+	v.Partial = slices.ContainsFunc(v.Missing, func(p Permission) bool { return p.Operation == OpDescribe })
+	if v.Partial {
 		return v, nil
 	}
 

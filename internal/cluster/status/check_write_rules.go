@@ -31,10 +31,11 @@ func checkWriteRulesDiffer(f *facts) *Finding {
 				peers = peers[:1]
 			}
 			peer, found := lo.Find(peers, func(peer int32) bool { return deviates(rule, values[id], values[peer]) })
-			if found = found && !p.Topic.OverridesRule(i); found {
-				own, usual = values[id], values[peer]
+			if !found || p.Topic.OverridesRule(i) {
+				return false
 			}
-			return found
+			own, usual = values[id], values[peer]
+			return true
 		})
 		if len(brokers) > 0 {
 			finding.Nodes, finding.Partitions = sortedUnion(finding.Nodes, brokers), lo.Union(finding.Partitions, names)

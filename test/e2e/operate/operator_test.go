@@ -33,9 +33,7 @@ func newOperator(t *testing.T, mode versions.Mode) operator {
 		spec.Properties = map[string]string{"zookeeper.session.timeout.ms": "9000"}
 	}
 	o := operator{framework.Start(t, spec)}
-	o.Connection = append(o.Connection, "--command-config", o.File("client.properties", `security.protocol=SASL_PLAINTEXT
-sasl.mechanism=PLAIN
-sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username="ops" password="secret";`))
+	o = o.as(t, "ops")
 	o.grantACLs()
 	t.Chdir(t.TempDir()) // salvage exports below the working directory
 	return o

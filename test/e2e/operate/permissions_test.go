@@ -47,7 +47,7 @@ func (o operator) lackPermissions() {
 	require.Equal(o, kafka.ToReadGroups("billing"), missing(kafka.ToReadGroups(kafka.Wildcard, "billing", "shipping")))
 	restore()
 
-	wildcards := slices.Concat(kafka.OnTopics([]string{kafka.Wildcard}, kafka.OpDescribe), kafka.ToReadGroups(kafka.Wildcard))
+	wildcards := append(kafka.OnTopics([]string{kafka.Wildcard}, kafka.OpDescribe), kafka.ToReadGroups(kafka.Wildcard)...)
 	require.Empty(o, missing(wildcards))
 	restore = o.deny(
 		kadm.NewACLs().Topics("*").Operations(kadm.OpDescribe),

@@ -97,12 +97,14 @@ func startWithPrincipals(t *testing.T, mode versions.Mode) operator {
 	return o
 }
 
+const login = `security.protocol=SASL_PLAINTEXT
+sasl.mechanism=PLAIN
+sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password="secret";`
+
 // as returns an operator with the login of another user.
 func (o operator) as(t *testing.T, user string) operator {
 	o.T = t
-	properties := o.File(user+".properties", fmt.Sprintf(`security.protocol=SASL_PLAINTEXT
-sasl.mechanism=PLAIN
-sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password="secret";`, user))
+	properties := o.File(user+".properties", fmt.Sprintf(login, user))
 	o.Connection = slices.Concat(o.Connection, []string{"--command-config", properties})
 	return o
 }

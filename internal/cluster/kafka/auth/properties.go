@@ -25,14 +25,14 @@ type Properties struct {
 
 // Load reads a client.properties, and applies its config providers. Without a byte order mark, the file is in
 // ISO 8859-1, as for Kafka's scripts. Errors include the file's path.
-func Load(path string) (Properties, error) { return load(path, checkNotPlaintextByMistake) }
+func Load(path string) (Properties, error) { return loadChecked(path, checkNotPlaintextByMistake) }
 
 // LoadServer is like [Load], for the configuration of a broker or a controller.
 func LoadServer(path string) (Properties, error) {
-	return load(path, func([]byte, map[string]string) error { return nil })
+	return loadChecked(path, func([]byte, map[string]string) error { return nil })
 }
 
-func load(path string, check func(text []byte, written map[string]string) error) (Properties, error) {
+func loadChecked(path string, check func(text []byte, written map[string]string) error) (Properties, error) {
 	text, err := textutil.ReadFile(path, maxFileBytes, charmap.ISO8859_1)
 	if err != nil {
 		return Properties{}, err
