@@ -177,3 +177,23 @@ func TestAStockBrokerPreventsNoPromotion(t *testing.T) {
 		c.Run(exit.Done, "promote 4 --distribute ./distribute")
 	})
 }
+
+func TestStatusPointsToTheFileOfTheController(t *testing.T) {
+	spec := fakekafka.Spec{Minimal: allBrokers, ObserverFile: []int32{4}}
+	ctltest.WithIncident(t, spec, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.WriteObserverFile(nil, allBrokers...)
+
+		require.Equal(t, advice.CheckControllerFiles, c.Status(exit.Failed).Advice[0].Steps[0].Kind)
+	})
+}
+
+func TestStatusSaysThatAStoredListOverridesOtherFiles(t *testing.T) {
+	spec := fakekafka.Spec{Minimal: allBrokers, ObserverFile: []int32{4}}
+	ctltest.WithIncident(t, spec, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.SetDefault("observer.broker.ids", "4")
+		require.False(t, c.Status(exit.Done).Observers.IgnoresFiles)
+
+		c.WriteObserverFile(nil, 2)
+		require.True(t, c.Status(exit.Done).Observers.IgnoresFiles)
+	})
+}

@@ -1,6 +1,7 @@
 package observerctl_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/samber/lo"
@@ -28,7 +29,10 @@ func TestNoCommandConcludesAnythingFromAPartialView(t *testing.T) {
 				c.CreateTopic("cards", 1, []int32{1, 2, 3, 5})
 				deny(c, kafka.OnTopics(hidden, kafka.OpDescribe))
 
-				require.Equal(c.T, status.Unknown, c.Status(exit.Failed).Verdict)
+				report := c.Status(exit.Failed)
+				require.Equal(c.T, status.Unknown, report.Verdict)
+				require.False(c.T, report.ObserverLag.MaxMs.Known)
+				require.Empty(c.T, report.Racks)
 				require.Contains(c.T, restartBlockers(c.Console, exit.Failed, 1), status.ID("topics-hidden"))
 				for _, line := range []string{
 					"lag", "drain 5", "drain 5 --visible-topics-only", "promote 5", "policy on", "protect --all", "elect",
@@ -45,6 +49,28 @@ func TestNoCommandConcludesAnythingFromAPartialView(t *testing.T) {
 				c.Run(exit.Refused, "elect --fenced")
 				c.Run(exit.Done, "elect --fenced --visible-topics-only")
 				require.Len(c.T, c.Write("orders", 1), 1)
+			})
+		})
+	}
+}
+
+func TestStoredSettingsDoNotRevealAHiddenTopic(t *testing.T) {
+	for profile, minimal := range map[string][]int32{"minimal": allBrokers, "full": nil} {
+		t.Run(profile, func(t *testing.T) {
+			ctltest.WithIncident(t, fakekafka.Spec{Minimal: minimal}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+				c.CreateTopic("cards", 1, ctltest.OneObserver)
+				c.Write("cards", 1)
+				if minimal == nil {
+					c.Run(exit.Done, "policy on --topic cards")
+				}
+				c.Kill(1, 2, 3)
+				c.Run(exit.Done, "elect --fenced")
+				deny(c, kafka.OnTopics([]string{"cards"}, kafka.OpDescribe))
+
+				for _, line := range []string{"status -v", "status -o json", "policy", "policy -o json"} {
+					args := strings.Fields(line + " --visible-topics-only")
+					require.NotContains(c.T, c.Try(c.T.Context(), args...).Output(), "cards", line)
+				}
 			})
 		})
 	}

@@ -160,7 +160,7 @@ func runPolicy(ctx context.Context, env *cmdutil.Env, o *policyOptions) error {
 		return errors.New(strings.Join(s.Missing, "; "))
 	}
 
-	o.outcome.Policies = policiesOf(&s.Observers, topics)
+	o.outcome.Policies = policiesOf(s, topics)
 	lines, promotes := describeSettings(s, topics, o.request)
 	if risk := status.NewQuorum(s, nil).FailoverRisk(); promotes && risk != "" {
 		lines = append(lines, risk)
@@ -186,9 +186,10 @@ type Policy struct {
 }
 
 // policiesOf returns the settings of the topics or, if there are none, the defaults and all overrides.
-func policiesOf(o *kafka.Observers, topics []string) []Policy {
+func policiesOf(s *kafka.Snapshot, topics []string) []Policy {
+	o := &s.Observers
 	if len(topics) == 0 {
-		topics = append([]string{kafka.ClusterDefault}, o.Overrides()...)
+		topics = append([]string{kafka.ClusterDefault}, slices.DeleteFunc(o.Overrides(), s.MayHide)...)
 	}
 
 	return lo.Map(topics, func(topic string, _ int) Policy {
@@ -221,7 +222,9 @@ func describeSettings(s *kafka.Snapshot, topics []string, r operate.SettingsRequ
 
 		shown := topics
 		if len(topics) == 0 {
-			overriding := lo.Filter(o.Overrides(), func(topic string, _ int) bool { return o.Sets(topic, setting) })
+			overriding := lo.Filter(o.Overrides(), func(topic string, _ int) bool {
+				return o.Sets(topic, setting) && !s.MayHide(topic)
+			})
 			shown = append([]string{kafka.ClusterDefault}, overriding...)
 		}
 

@@ -114,7 +114,7 @@ func writeDetails(w io.Writer, r *status.Report) error {
 	brokerHeader := table.Row{"broker", "rack", "state", "replicas", "in sync", "leads", "if it restarts now"}
 	return cmp.Or(
 		writeTable(w, r.Findings, table.Row{"finding", "severity", "nodes"}, findingRow),
-		writeTable(w, r.Brokers, brokerHeader, brokerRow),
+		writeTable(w, r.Brokers, brokerHeader, func(b status.Broker) table.Row { return brokerRow(b, r.Partial) }),
 		writeTable(w, r.Racks, table.Row{"rack", "brokers", "if it is lost"}, rackRow),
 		writeTable(w, trouble, table.Row{"partition", "problem", "leader", "replicas", "isr"}, troubleRow),
 	)
@@ -131,11 +131,14 @@ func writeTable[T any](w io.Writer, rows []T, header table.Row, row func(T) tabl
 
 func findingRow(f status.Finding) table.Row { return table.Row{f.ID, f.Severity, cli.Join(f.Nodes)} }
 
-func brokerRow(b status.Broker) table.Row {
+func brokerRow(b status.Broker, isPartial bool) table.Row {
 	state := "running"
 	impact := formatImpact(b.Stops, b.Leaderless)
 	if b.Stops+b.Leaderless == 0 && b.AtMinISR > 0 {
 		impact = "writes fail on " + textutil.Count(b.AtMinISR, "partition") + " until an observer joins"
+	}
+	if isPartial && b.Stops+b.Leaderless == 0 {
+		impact = "unknown"
 	}
 	if !b.Alive {
 		state = "offline"

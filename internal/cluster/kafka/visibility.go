@@ -48,6 +48,9 @@ func ToMonitor() []Permission {
 // HowToFindHidden explains a [Visibility] that is partial although no permission is missing.
 const HowToFindHidden = "'kafka-acls.sh --list' shows the rule, which is usually a DENY"
 
+// MayHide reports whether a topic that the cluster's settings mention may be one that the principal must not see.
+func (s *Snapshot) MayHide(topic string) bool { return s.Visibility.Partial && s.Topic(topic) == nil }
+
 // CheckVisible returns a [PermissionError] if topics may be hidden, unless the operator has accepted that.
 func (s *Snapshot) CheckVisible() error {
 	if s.Visibility.Accepted {

@@ -55,12 +55,12 @@ func checkRoleUnknown(f *facts) *Finding {
 // checkOverrideWithoutTopic finds settings for unknown topics. Its severity is only [Note], because the topic may be
 // created later, or be hidden by ACLs.
 func checkOverrideWithoutTopic(f *facts) *Finding {
-	exists := func(topic string) bool { return f.snapshot.Topic(topic) != nil }
-	topics := slices.DeleteFunc(f.snapshot.Observers.Overrides(), exists)
+	mayExist := func(topic string) bool { return f.snapshot.Topic(topic) != nil || f.snapshot.MayHide(topic) }
+	topics := slices.DeleteFunc(f.snapshot.Observers.Overrides(), mayExist)
 	if len(topics) == 0 {
 		return nil
 	}
-	return aboutTopics(topics, "There are settings for topics that do not exist, or that this user may not describe: %s.").
+	return aboutTopics(topics, "There are settings for topics that do not exist: %s.").
 		advise(advice.ResetTopics, advice.Targets{Topics: topics}, advice.Forecast{Condition: advice.IfTopicsDeleted})
 }
 

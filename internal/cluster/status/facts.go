@@ -90,7 +90,7 @@ func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
 		Quorum:    NewQuorum(s, o.ControllerRacks),
 		Observers: settingsOf(s, kafka.ClusterDefault),
 		Overrides: lo.FilterMap(s.Observers.Overrides(), func(t string, _ int) (ObserverSettings, bool) {
-			return settingsOf(s, t), !s.Visibility.Partial || s.Topic(t) != nil
+			return settingsOf(s, t), !s.MayHide(t)
 		}),
 		Brokers: make([]Broker, len(s.Brokers)),
 		// Empty lists encode as [], not as null.
@@ -138,6 +138,9 @@ func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
 	}
 	if !f.knowsRoles() {
 		f.forgetRoles()
+	}
+	if s.CheckVisible() != nil { // these would be claims about the whole cluster
+		f.Partial, f.Racks, f.ObserverLag = true, []RackImpact{}, ObserverLag{Unknown: max(f.Partitions, 1)}
 	}
 	return f
 }

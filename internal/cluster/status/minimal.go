@@ -123,15 +123,17 @@ func checkElectionOpen(f *facts) *Finding {
 	if unlisted := note.StillUnlisted(f.snapshot); len(unlisted) > 0 {
 		finding.explain("The election has taken %s off the observer list.", textutil.Brokers(unlisted))
 	}
-	if len(note.MinISR) > 0 {
-		topics := lo.Map(note.MinISR, func(m operate.MinISR, _ int) string { return m.Topic })
-		finding.explain("min.insync.replicas is lowered on %s.", textutil.Sanitize(textutil.JoinFirst(topics)))
+	lowered := lo.FilterMap(note.MinISR, func(m operate.MinISR, _ int) (string, bool) {
+		return m.Topic, !f.snapshot.MayHide(m.Topic)
+	})
+	if len(lowered) > 0 {
+		finding.explain("min.insync.replicas is lowered on %s.", textutil.Sanitize(textutil.JoinFirst(lowered)))
 	}
 	if len(note.Groups) > 0 {
 		finding.explain("These groups were not rewound, and may skip records until they are: %s. Stop their consumers.",
 			textutil.Sanitize(textutil.JoinFirst(note.Groups)))
 	}
-	if len(note.Hanging) > 0 {
+	if len(note.Hanging) > 0 && !f.snapshot.Visibility.Partial {
 		finding.explain("Hanging transactions block the read_committed consumers of %s.",
 			textutil.Sanitize(textutil.JoinFirst(note.Hanging)))
 	}

@@ -87,6 +87,9 @@ func (r *Report) Availability() string {
 	case uncertain > 0:
 		text += "; unknown for " + number(uncertain)
 	}
+	if r.Partial {
+		text += "; unknown for the hidden ones"
+	}
 	if r.AtMinISR > 0 {
 		text += "; " + number(r.AtMinISR) + " would stop if one more broker failed"
 	}

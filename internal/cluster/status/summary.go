@@ -15,6 +15,8 @@ import (
 // Summary contains the counts and per-broker data of a [Report].
 type Summary struct {
 	Cluster string `json:"cluster"`
+	// Partial is set if topics may be hidden, so that all counts are lower bounds.
+	Partial bool `json:"partial,omitempty"`
 	// Partitions counts all partitions.
 	Partitions int `json:"partitions"`
 	// BelowMinISR counts the partitions that have a leader, but fewer in-sync replicas than min.insync.replicas.
