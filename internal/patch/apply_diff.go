@@ -9,12 +9,15 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/sourcegraph/go-diff/diff"
+	"golang.org/x/text/encoding"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
+	"observer-patch/internal/textutil"
 )
 
 // ApplyDiff applies a unified diff from git diff, git format-patch or diff -ruN, which may change a file repeatedly. A
@@ -155,16 +158,19 @@ var (
 	mailFooter = regexp.MustCompile(`(?m)^-- ?\r?\n[0-9][^\n]*\n*`)
 	gitHeader  = regexp.MustCompile(`^diff --git (\S+) (\S+)`)
 	binaryHunk = regexp.MustCompile(`(?m)^(GIT binary patch|Binary files .* differ)`)
-	textHunk   = regexp.MustCompile(`(?m)^\+\+\+ .*\n@@ -`)
+	// hunkStart also matches a header with a prefix that no line of a hunk can have.
+	hunkStart = regexp.MustCompile(`(?m)^(?:[^-+ \n][^\n]*?)??@@ -(\d+)[,\d]* \+\d`)
+	textHunk  = regexp.MustCompile(`(?m)^\+\+\+ .*\n@@ -`)
 )
 
 // parseDiff returns the diffs of the files, in order. It ignores commit messages.
-func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
-	if bytes.IndexByte(text, 0) >= 0 {
-		return nil, errkind.Refused.Errorf("refused: the patch has a NUL byte; expected text in UTF-8")
+func parseDiff(content []byte) (files []*diff.FileDiff, err error) {
+	written, err := textutil.Decode(content, encoding.Nop)
+	if err != nil {
+		return nil, errkind.Refused.Errorf("refused: the patch is not text: %w", err)
 	}
 
-	text = mailFooter.ReplaceAll(text, nil)
+	text := mailFooter.ReplaceAll(written, nil)
 	// The text contains no NUL byte, so NUL can be used to separate the sections.
 	text = sectionStart.ReplaceAll(text, []byte("\x00$1"))
 	sections := bytes.Split(text, []byte{0})
@@ -189,10 +195,30 @@ func parseDiff(text []byte) (files []*diff.FileDiff, err error) {
 		}
 	}
 
+	if err := checkEveryHunkIsRead(written, files); err != nil {
+		return nil, err
+	}
 	if len(files) == 0 {
 		return nil, errors.New("the patch changes nothing; expected a unified diff")
 	}
 	return files, nil
+}
+
+// checkEveryHunkIsRead compares the hunks with the headers in the text. After a line that it does not understand, the
+// parser silently skips to the next file.
+func checkEveryHunkIsRead(text []byte, files []*diff.FileDiff) error {
+	var read []*diff.Hunk
+	for _, f := range files {
+		read = append(read, f.Hunks...)
+	}
+	for i, at := range hunkStart.FindAllSubmatchIndex(text, -1) {
+		oldStart, _ := strconv.Atoi(string(text[at[2]:at[3]])) // a number that is too large matches no hunk
+		if i >= len(read) || int(read[i].OrigStartLine) != oldStart {
+			return fmt.Errorf("the patch is damaged: the hunk in line %d does not directly follow a file header or another "+
+				"hunk; remove what stands before it", textutil.LineAt(text, at[0]))
+		}
+	}
+	return nil
 }
 
 func parseSection(text []byte) ([]*diff.FileDiff, error) {

@@ -3,6 +3,7 @@ package patch_test
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -159,4 +160,30 @@ func TestApplyDiffRejectsFileWithoutHunks(t *testing.T) {
 		[]byte("diff --git a/b/E b/b/E\nnew file mode 100644\nindex 0..1\n"))
 	require.NoError(t, err, "a new empty file needs no hunk")
 	assert.Len(t, tree.Files, 1)
+}
+
+// A diff with a stray line is applied completely, or not at all.
+func TestApplyDiffDropsNoHunk(t *testing.T) {
+	const source, want = "a\nb\nc\nd\ne\n", "A\nb\nC\nd\nE\n"
+	hunks := "--- a/a/F.scala\n+++ b/a/F.scala\n@@ -1 +1 @@\n-a\n+A\n@@ -3 +3 @@\n-c\n+C\n@@ -5 +5 @@\n-e\n+E\n"
+	const gitHeader, emptyFile = "diff --git a/a/F.scala b/a/F.scala\n", "diff --git a/n b/n\nnew file mode 100644\n"
+	for _, form := range []string{hunks, gitHeader + hunks, hunks + emptyFile} {
+		lines := strings.SplitAfter(form, "\n")
+		for at := range lines {
+			for _, stray := range []string{"# the fix\n", "\n", "```\n", "[...]\n", "Only in a: x\n", "-- \n", "\ufeff"} {
+				text := strings.Join(slices.Insert(slices.Clone(lines), at, stray), "")
+				tree, err := patch.ApplyDiff(fileSystem([]byte(source)), []byte(text))
+				if err == nil {
+					require.NotEmpty(t, tree.Files, text)
+					require.Equal(t, want, string(tree.Files[0].After), text)
+				}
+			}
+		}
+	}
+
+	remark := strings.Replace(hunks, "@@ -3", "# the fix\n@@ -3", 1)
+	_, err := patch.ApplyDiff(fileSystem([]byte(source)), []byte(remark))
+	require.ErrorContains(t, err, "line 7")
+	_, err = patch.ApplyDiff(fileSystem([]byte(source)), []byte("\ufeff"+hunks))
+	require.NoError(t, err)
 }

@@ -12,22 +12,29 @@ import (
 	"observer-patch/internal/safefs"
 )
 
-// ReadFile returns the text of a file that a person has written, in UTF-8. The file can be a pipe. A byte order mark
-// selects UTF-8 or UTF-16, and a file without one has the given encoding. More than limit bytes are an error.
+// ReadFile returns the text of a file that a person has written; see [Decode]. The file can be a pipe. More than limit
+// bytes are an error.
 func ReadFile(path string, limit int64, withoutMark encoding.Encoding) ([]byte, error) {
 	content, err := safefs.ReadStream(path, limit)
 	if err != nil {
 		return nil, err
 	}
 
-	text, _, err := transform.Bytes(unicode.BOMOverride(withoutMark.NewDecoder()), content)
-	if err == nil && bytes.IndexByte(text, 0) >= 0 {
-		err = errors.New("it contains NUL bytes, as UTF-16 without a byte order mark does; save it as UTF-8")
-	}
+	text, err := Decode(content, withoutMark)
 	if err != nil {
 		return nil, &fs.PathError{Op: "read", Path: path, Err: err}
 	}
 	return text, nil
+}
+
+// Decode converts the content of a text file to UTF-8. A byte order mark selects UTF-8 or UTF-16, and content without
+// one has the given encoding.
+func Decode(content []byte, withoutMark encoding.Encoding) ([]byte, error) {
+	text, _, err := transform.Bytes(unicode.BOMOverride(withoutMark.NewDecoder()), content)
+	if err == nil && bytes.IndexByte(text, 0) >= 0 {
+		return nil, errors.New("it contains a NUL byte, as UTF-16 without a byte order mark does; save it as UTF-8")
+	}
+	return text, err
 }
 
 // LineAt returns the number of the line that contains the byte at offset. The first line is 1.
