@@ -37,7 +37,10 @@ anchors:
 - hunk: empty-log/declare
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
-  older: [{releases: "<4", from: "&& guardsStart", to: "&& interBrokerProtocolVersion.isTruncationOnFetchSupported && guardsStart"}]
+  older:
+  - {releases: "<4.3", from: org.apache.kafka.metadata.KRaft, to: kafka.server.metadata.KRaft}
+  - {releases: "<4", from: "&& guardsStart", to: "&& interBrokerProtocolVersion.isTruncationOnFetchSupported && guardsStart"}
+  - {releases: "<3.7", from: _.elr.contains(replicaId), to: _ => false}
 - hunk: empty-log
   at: "val logReadInfo = readFromLocalLog(localLog)"
   replace: readFromLocalLog(localLog)

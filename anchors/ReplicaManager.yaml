@@ -24,6 +24,9 @@ anchors:
   after: 'scheduler.schedule("isr-expiration"'
 - hunk: refusal
   before: "def startup("
+- hunk: move-files
+  releases: ">=3.7.1"
+  before: "def startup("
 - hunk: set-aside/declare
   before: "def startup("
   older: [{releases: "<4.1", from: logDirs.asScala, to: logDirs}]

@@ -173,7 +173,7 @@ if (fetchIsolation == FetchIsolation.LOG_END) startForFollower(localLog, fetchOf
 // endregion
 
 // region lost-start/leader: only what is deleted from now on is this leader's decision
-observerLogStart.onElected(leaderLog.logStartOffset)
+observerLogStart.onElected(leaderLog.dir, leaderLog.logStartOffset, leaderLog.logEndOffset)
 // endregion
 
 // region lost-start/delete: DeleteRecords gives those records up, even if it does not move the start of the log
@@ -183,11 +183,21 @@ if (lostStart.isDefined) Option(leaderLog.leaderEpochCache).foreach(_.truncateFr
 
 // region empty-log/declare: an empty log has no epoch, so Kafka cannot tell that this leader has other records below it
 private def wouldSkipRecords(log: UnifiedLog, replicaId: Int, fetch: FetchRequest.PartitionData): Boolean =
-  !fetch.lastFetchedEpoch.isPresent && fetch.fetchOffset == fetch.logStartOffset && fetch.fetchOffset > log.logStartOffset &&
-    !partitionState.maximalIsr.contains(replicaId) && guardsStart(log) // an ISR member must stay ready to lead
+  !fetch.lastFetchedEpoch.isPresent && fetch.fetchOffset == fetch.logStartOffset && fetch.fetchOffset > firstUndeleted(log) &&
+    !mayBeElected(replicaId) && guardsStart(log)
+
+/** A member of the ISR or the ELR shares this log's history, and must stay ready to lead. */
+private def mayBeElected(replicaId: Int): Boolean = partitionState.maximalIsr.contains(replicaId) || (metadataCache match {
+  case cache: org.apache.kafka.metadata.KRaftMetadataCache =>
+    topicId.flatMap(id => Option(cache.currentImage().topics.getPartition(id, partitionId))).exists(_.elr.contains(replicaId))
+  case _ => false
+})
+
+/** A crash can bring deleted records back, and those must not spread. */
+private def firstUndeleted(log: UnifiedLog): Long = log.logStartOffset.max(observerLogStart.get(log.dir))
 
 private def divergeAtStart(log: UnifiedLog, fetchOffset: Long): LogReadInfo = {
-  val start = new FetchResponseData.EpochEndOffset().setEpoch(0).setEndOffset(log.logStartOffset)
+  val start = new FetchResponseData.EpochEndOffset().setEpoch(0).setEndOffset(firstUndeleted(log))
   new LogReadInfo(FetchDataInfo.empty(fetchOffset), Optional.of(start), log.highWatermark, 0, log.logEndOffset,
     log.lastStableOffset)
 }

@@ -33,6 +33,20 @@ def isStarting: Boolean = !highWatermarkCheckPointThreadStarted.get
 
 // endregion
 
+// region move-files: a crash can strike after the controller has heard of a move, and before the copy has caught up
+def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = topics.topicsById.values.forEach { topic =>
+  topic.partitions.forEach { (id, partition) =>
+    val tp = new TopicPartition(topic.name, id)
+    val (log, copy) = (logManager.getLog(tp), logManager.getLog(tp, true))
+    val isBehind = !log.isEmpty && !copy.isEmpty && copy.get.logEndOffset < log.get.logEndOffset
+    def isAssigned = partition.replicas.contains(config.brokerId) &&
+      !logManager.directoryId(copy.get.parentDir).filter(_ == partition.directory(config.brokerId)).isEmpty
+    if (isBehind && isAssigned) logManager.asyncDelete(tp, true, true, false)
+  }
+}
+
+// endregion
+
 // region set-aside/declare: a removed replica is reported until an operator deletes its directory
 private def mayHaveLastCopy(dir: File): Boolean =
   new File(dir, "observer-refusal").exists || scala.util.Try(ObserverOldCopy.existsIn(dir)).getOrElse(false)

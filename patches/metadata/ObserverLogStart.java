@@ -16,8 +16,10 @@ public final class ObserverLogStart {
     private long deleted = -1;
     private long startAtElection;
 
-    public synchronized void onElected(long start) {
+    /** A deletion beyond the end of the log does not apply to the records that will reuse those offsets. */
+    public synchronized void onElected(File dir, long start, long end) {
         startAtElection = start;
+        if (get(dir) > end) set(dir, start);
     }
 
     /** A deletion is forgotten if an election has brought back an earlier log, and with it a lower start of this one. */
@@ -35,7 +37,7 @@ public final class ObserverLogStart {
         return Math.min(get(dir), start);
     }
 
-    private long get(File dir) {
+    public synchronized long get(File dir) {
         if (deleted < 0) deleted = Math.max(stored.get(dir), 0);
         return deleted;
     }

@@ -13,10 +13,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
+import kafka.server.metadata.KRaftMetadataCache;
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.errors.OffsetOutOfRangeException;
 import org.apache.kafka.common.errors.ReplicaNotAvailableException;
 import org.apache.kafka.common.message.FetchResponseData;
+import org.apache.kafka.common.metadata.PartitionRecord;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.metadata.LeaderRecoveryState;
@@ -32,6 +34,10 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.mockito.ArgumentMatchers.anyInt;
+import static org.mockito.Mockito.RETURNS_DEEP_STUBS;
+import static org.mockito.Mockito.mock;
+import static org.mockito.Mockito.when;
 
 /** A leader whose log has the offsets 5 to 9. */
 public class LostStartTest extends PartitionFixture {
@@ -134,6 +140,30 @@ public class LostStartTest extends PartitionFixture {
         assertEquals(5, read(FOLLOWER, 20, 20).divergingEpoch.get().endOffset());
         assertFalse(read(FOLLOWER, 5, 5).divergingEpoch.isPresent());
         assertFalse(read(FOLLOWER, 8, 7).divergingEpoch.isPresent());
+    }
+
+    @Test
+    public void anEligibleLeaderReplicaKeepsItsOffsets() {
+        KRaftMetadataCache cache = mock(RETURNS_DEEP_STUBS);
+        var eligible = topicsWith(new PartitionRecord().setEligibleLeaderReplicas(List.of(FOLLOWER)));
+        when(cache.currentImage().topics()).thenReturn(eligible);
+        when(cache.getAliveBrokerEpoch(anyInt())).thenReturn(Optional.of(1L));
+        replacePartition(cache);
+        elect(2, LeaderRecoveryState.RECOVERED, LEADER);
+        assertFalse(read(FOLLOWER, 10, 10).divergingEpoch.isPresent());
+    }
+
+    @Test
+    public void anEmptyFollowerDoesNotCopyRecordsThatACrashHasBroughtBack() {
+        partition().deleteRecordsOnLeader(10);
+        partition().truncateFullyAndStartAt(0, false, Optional.empty());
+        append();
+        elect(2, LeaderRecoveryState.RECOVERED, LEADER);
+        assertFalse(read(FOLLOWER, 10, 10).divergingEpoch.isPresent());
+
+        partition().truncateTo(0, false); // now the crash has also lost them, and their offsets will be reused
+        elect(3, LeaderRecoveryState.RECOVERED, LEADER);
+        assertEquals(0, read(FOLLOWER, 10, 10).divergingEpoch.get().endOffset());
     }
 
     @Test

@@ -43,7 +43,9 @@ import org.apache.kafka.common.message.DescribeConfigsRequestData.DescribeConfig
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.ListOffsetsResponseData;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
+import org.apache.kafka.common.metadata.PartitionRecord;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
+import org.apache.kafka.common.metadata.TopicRecord;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
@@ -51,9 +53,12 @@ import org.apache.kafka.common.replica.RackAwareReplicaSelector;
 import org.apache.kafka.common.requests.FetchResponse;
 import org.apache.kafka.common.requests.LeaderAndIsrRequest;
 import org.apache.kafka.common.requests.ListOffsetsResponse;
+import org.apache.kafka.image.TopicsDelta;
+import org.apache.kafka.image.TopicsImage;
 import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderAndIsr;
 import org.apache.kafka.metadata.LeaderRecoveryState;
+import org.apache.kafka.metadata.MetadataCache;
 import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.server.common.MetadataVersion;
 import org.apache.kafka.server.common.RequestLocal;
@@ -321,8 +326,20 @@ abstract class PartitionFixture extends AbstractPartitionTest {
 
     /** Replaces the partition with one that has only the files, and no checkpoint. */
     void replacePartition() {
+        replacePartition(metadataCache());
+    }
+
+    /** Returns the metadata of a cluster with only this partition. */
+    TopicsImage topicsWith(PartitionRecord partition) {
+        var delta = new TopicsDelta(TopicsImage.EMPTY);
+        delta.replay(new TopicRecord().setName(topicPartition().topic()).setTopicId(topicId().get()));
+        delta.replay(partition.setTopicId(topicId().get()).setPartitionId(topicPartition().partition()));
+        return delta.apply();
+    }
+
+    void replacePartition(MetadataCache cache) {
         partition_$eq(new Partition(topicPartition(), 30_000, LEADER, () -> 1L, time(), alterPartitionListener(),
-            delayedOperations(), metadataCache(), logManager(), alterPartitionManager(), Option.empty()));
+            delayedOperations(), cache, logManager(), alterPartitionManager(), Option.empty()));
     }
 
     void restart(int leaderEpoch) {

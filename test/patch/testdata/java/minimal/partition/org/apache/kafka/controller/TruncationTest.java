@@ -10,14 +10,17 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 
 import kafka.server.ReplicaFetcherThread;
 
+import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
+import org.apache.kafka.common.metadata.PartitionRecord;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverOldCopy;
 import org.apache.kafka.server.ResultWithPartitions;
@@ -284,6 +287,23 @@ public class TruncationTest extends PartitionFixture {
         }));
         assertTrue(partition().maybeReplaceCurrentWithFutureReplica());
         assertTrue(refusal().startsWith(other) && Files.exists(refusal()));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, true, false", "true, false, true", "false, true, true"})
+    @SuppressWarnings("unchecked")
+    public void aShorterCopyDoesNotReplaceTheLogAfterACrash(boolean isBehind, boolean isAssigned, boolean staysCopy) {
+        observeTwoEpochs(Map.of());
+        String other = startMove();
+        if (isBehind) appendAsFollower(11, 3);
+        Uuid directory = Uuid.randomUuid();
+        ((scala.collection.mutable.Map<String, Uuid>) Reflect.call(logManager(), "directoryIds")).put(other, directory);
+        var assignment = new PartitionRecord().setReplicas(List.of(LEADER))
+            .setDirectories(List.of(isAssigned ? directory : Uuid.randomUuid()));
+
+        withReplicaManager(replicas -> replicas.cancelIncompleteMoves(topicsWith(assignment)));
+
+        assertEquals(staysCopy, logManager().getLog(topicPartition(), true).isDefined());
     }
 
     @Test
