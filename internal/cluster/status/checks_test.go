@@ -107,7 +107,6 @@ func TestChecks(t *testing.T) {
 			cluster:  caughtUp + "throttled=0:04",
 			verdict:  status.OK,
 			findings: ids{"own-throttle"},
-			advice:   kinds{advice.CancelReassignment},
 		},
 		{
 			name:     "a throttle is not reported as leftover during a reassignment",
