@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -55,8 +56,8 @@ func ParseFile(text []byte) (*File, error) {
 		Partitions []json.RawMessage `json:"partitions"`
 	}{File: &f}
 	if err := decodeStrictly(text, &written); err != nil {
-		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-			return nil, fmt.Errorf("line %d: %s", textutil.LineAt(text, int(mismatch.Offset)), describe(err))
+		if offset, found := locate(text, err); found {
+			return nil, fmt.Errorf("line %d: %s", textutil.LineAt(text, offset), describe(err))
 		}
 		return nil, errors.New(describe(err))
 	}
@@ -85,11 +86,30 @@ func decodeStrictly(text []byte, into any) error {
 	return dec.Decode(into)
 }
 
+var (
+	field      = regexp.MustCompile(`"([^"]*)"\s*:`)
+	knownField = regexp.MustCompile(`(?i)^(version|partitions?|replicas|observers|observerPromotionPolicy|count|` +
+		`constraints|rack|topic|log_dirs)$`)
+)
+
+// locate returns the offset of a decoding error. The decoder has none for an unknown field.
+func locate(text []byte, err error) (offset int, found bool) {
+	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return int(mismatch.Offset), true
+	}
+	for _, at := range field.FindAllSubmatchIndex(text, -1) {
+		if !knownField.Match(text[at[2]:at[3]]) {
+			return at[0], true
+		}
+	}
+	return 0, false
+}
+
 // describe formats a decoding error without the names of Go's types.
 func describe(err error) string {
 	if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		field := mismatch.Field[strings.LastIndex(mismatch.Field, ".")+1:]
-		return fmt.Sprintf("unexpected %s in %q", mismatch.Value, cmp.Or(field, "the file"))
+		name := mismatch.Field[strings.LastIndex(mismatch.Field, ".")+1:]
+		return fmt.Sprintf("unexpected %s in %q", mismatch.Value, cmp.Or(name, "the file"))
 	}
 	return strings.TrimPrefix(err.Error(), "json: ")
 }

@@ -36,7 +36,7 @@ func TestParseErrors(t *testing.T) {
 	}{
 		{name: "an empty file", text: ``, want: "line 1: unexpected end"},
 		{name: "neither kind of document", text: `{"version":1}`, want: `expected "partitions"`},
-		{name: "a misspelled field", text: "{\n\"version\":1,\n\"replica\":[]}", want: `unknown field "replica"`},
+		{name: "a misspelled field", text: "{\n\"version\":1,\n\"replica\":[]}", want: `line 3: unknown field "replica"`},
 		{name: "trailing data", text: `{"replicas":[{"count":1}]} 1`, want: "after top-level value"},
 		{name: "a trailing comma", text: "{\"partitions\":[\n{},\n{},\n]}", want: "line 4: invalid character ']'"},
 		{name: "a quoted number", text: "{\n\"version\":\"1\"}", want: `line 2: unexpected string in "version"`},
