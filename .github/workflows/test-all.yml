@@ -30,6 +30,7 @@ jobs:
           - test-broker
           - test-guard
           - test-operate
+          - test-principals
           - test-minimal
           - test-stock
           - test-by-hand

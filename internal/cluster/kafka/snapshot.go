@@ -108,7 +108,7 @@ type Broker struct {
 	OutdatedSettings bool
 	// Retention applies to the topics that do not override it; see [Snapshot.RetentionOf].
 	Retention Value[Retention]
-	// Rules has the value of each of the [WriteRules].
+	// Rules holds the value of each of the [WriteRules].
 	Rules [len(WriteRules)]RuleValue
 	// uncleanElection applies to the topics that do not override it; see [Snapshot.UncleanElectionOn].
 	uncleanElection Value[bool]
