@@ -28,7 +28,7 @@ func ReadFile(path string, limit int64, withoutMark encoding.Encoding) ([]byte, 
 }
 
 // Decode converts the content of a text file to UTF-8. A byte order mark selects UTF-8 or UTF-16, and content without
-// one has the given encoding.
+// one is decoded with withoutMark.
 func Decode(content []byte, withoutMark encoding.Encoding) ([]byte, error) {
 	text, _, err := transform.Bytes(unicode.BOMOverride(withoutMark.NewDecoder()), content)
 	if err == nil && bytes.IndexByte(text, 0) >= 0 {
