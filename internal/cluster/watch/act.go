@@ -13,7 +13,6 @@ import (
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
@@ -21,9 +20,6 @@ import (
 
 // recheckDelay separates the two checks that precede a demotion.
 const recheckDelay = 5 * time.Second
-
-// permissionTimeout is short, because the next scan waits for the check, and an outage may just have begun.
-const permissionTimeout = 2 * time.Second
 
 // errObsolete reports that the second check of an action disagrees with the first.
 var errObsolete = errors.New("the cluster has changed since the scan")
@@ -79,36 +75,6 @@ func (w *Watcher) commit(next state, events ...event) error {
 		w.log.Warn(e.name, e.attrs()...)
 	}
 	return nil
-}
-
-// checkPermissions finds out before an outage whether the watcher could act.
-func (w *Watcher) checkPermissions(ctx context.Context) {
-	var needs []kafka.Permission
-	if w.options.Promote || w.options.Protect {
-		needs = kafka.OnCluster(kafka.OpAlterConfigs)
-	}
-	if w.options.Protect {
-		needs = append(needs, kafka.OnCluster(kafka.OpAlter)...)
-	}
-	if w.options.Protect && w.options.Throttle > 0 {
-		needs = append(needs, kafka.OnTopics([]string{kafka.Wildcard}, kafka.OpAlterConfigs)...)
-	}
-	if len(needs) == 0 || w.client == nil {
-		return
-	}
-
-	ctx, cancel := context.WithTimeout(ctx, permissionTimeout)
-	defer cancel()
-	missing, err := w.client.MissingPermissions(ctx, needs)
-	if err != nil {
-		return // the next scan reports a broker that does not answer
-	}
-	w.Metrics.recordPermissions(len(missing))
-	if refusal := w.client.RefuseWithout(missing); refusal != nil {
-		w.logChange("permissions", slog.LevelError, "not-authorized", "missing", missing, "advice", advice.Suggested(refusal))
-	} else {
-		delete(w.logged, "permissions")
-	}
 }
 
 // runUnattended runs a plan without an operator, and therefore declines every risk. Hidden topics are none, because

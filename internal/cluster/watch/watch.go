@@ -62,6 +62,10 @@ type Watcher struct {
 	background sync.WaitGroup
 	// reconnected is set if the scans have reconnected to the cluster, and the protector has not yet done so.
 	reconnected bool
+
+	// While Watcher.checking is true, only the check of the permissions may access its log.
+	permissionLog changeLog
+	checking      atomic.Bool
 }
 
 // New returns a watcher, which the caller must close. The watcher changes the cluster only if the journal comes from
@@ -76,6 +80,8 @@ func New(connect func() (*kafka.Client, error), journal *Journal, log *slog.Logg
 		journal:   journal,
 		changeLog: newChangeLog(log),
 		protector: &protector{options: o, metrics: metrics, journal: journal, changeLog: newChangeLog(log)},
+
+		permissionLog: newChangeLog(log),
 	}
 }
 
@@ -141,9 +147,7 @@ func (w *Watcher) Scan(ctx context.Context) (pause time.Duration) {
 	report := status.NewReport(s, w.options.Status)
 	w.Metrics.recordScan(start, s, report)
 	w.logState(report)
-	if !s.HasSilentNode() {
-		defer w.checkPermissions(ctx) // last, so that it does not delay a promotion
-	}
+	defer w.startPermissionCheck(ctx)
 	if err := w.record(s); err != nil {
 		w.logChange(actionSubject, slog.LevelWarn, "blocked", "reason", err.Error())
 		return w.options.Interval
