@@ -184,9 +184,9 @@ if (lostStart.isDefined) Option(leaderLog.leaderEpochCache).foreach(_.truncateFr
 // region empty-log/declare: an empty log has no epoch, so Kafka cannot tell that this leader has other records below it
 private def wouldSkipRecords(log: UnifiedLog, replicaId: Int, fetch: FetchRequest.PartitionData): Boolean =
   !fetch.lastFetchedEpoch.isPresent && fetch.fetchOffset == fetch.logStartOffset && fetch.fetchOffset > firstUndeleted(log) &&
-    !mayBeElected(replicaId) && guardsStart(log)
+    (fetch.fetchOffset > log.highWatermark || !mayBeElected(replicaId)) && guardsStart(log)
 
-/** A member of the ISR or the ELR shares this log's history, and must stay ready to lead. */
+/** A member of the ISR or the ELR has had every record below the high watermark, and must stay ready to lead. */
 private def mayBeElected(replicaId: Int): Boolean = partitionState.maximalIsr.contains(replicaId) || (metadataCache match {
   case cache: org.apache.kafka.metadata.KRaftMetadataCache =>
     topicId.flatMap(id => Option(cache.currentImage().topics.getPartition(id, partitionId))).exists(_.elr.contains(replicaId))
@@ -220,7 +220,7 @@ else UPSTREAM
 checkpointIfLowered(UPSTREAM)
 // endregion
 
-// region move-files: copy the patch's files before the controller hears of a move, which a restart would then complete
+// region move-files: Kafka moves only the records to another log directory
 (UPSTREAM && log.exists { current =>
   val mayMove = !ObserverOldCopy.existsIn(current.dir) // hard links cannot follow
   if (mayMove) ObserverCell.copyAll(current.dir, futurePartitionLog.dir)

@@ -33,15 +33,14 @@ def isStarting: Boolean = !highWatermarkCheckPointThreadStarted.get
 
 // endregion
 
-// region move-files: a crash can strike after the controller has heard of a move, and before the copy has caught up
+// region move-files: a crash can strike after the controller has heard of a move, and before the copy is complete
 def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = topics.topicsById.values.forEach { topic =>
   topic.partitions.forEach { (id, partition) =>
     val tp = new TopicPartition(topic.name, id)
-    val (log, copy) = (logManager.getLog(tp), logManager.getLog(tp, true))
-    val isBehind = !log.isEmpty && !copy.isEmpty && copy.get.logEndOffset < log.get.logEndOffset
-    def isAssigned = partition.replicas.contains(config.brokerId) &&
+    val copy = logManager.getLog(tp, true)
+    val isAssigned = !copy.isEmpty && partition.replicas.contains(config.brokerId) &&
       !logManager.directoryId(copy.get.parentDir).filter(_ == partition.directory(config.brokerId)).isEmpty
-    if (isBehind && isAssigned) logManager.asyncDelete(tp, true, true, false)
+    if (isAssigned && !logManager.getLog(tp).isEmpty) logManager.asyncDelete(tp, true, true, false)
   }
 }
 

@@ -18,6 +18,7 @@ public final class ObserverCell {
     private ByteBuffer buffer = ByteBuffer.allocate(Long.BYTES);
     /** The directory for which the file was opened. */
     private File openedIn;
+    private boolean hasWarned;
 
     ObserverCell(String name) {
         this.name = name;
@@ -34,13 +35,14 @@ public final class ObserverCell {
     }
 
     private void open(File dir) {
-        openedIn = dir;
         try (RandomAccessFile file = new RandomAccessFile(new File(dir, name), "rw")) {
             // On a full disk, this fails with an exception. The first write to the mapping would cause a signal.
-            if (file.length() < Long.BYTES) file.writeLong(0);
+            if (file.length() < Long.BYTES) file.writeLong(buffer.getLong(0));
+            openedIn = dir; // an earlier failure is retried, but a failed mapping costs a garbage collection
             buffer = file.getChannel().map(FileChannel.MapMode.READ_WRITE, 0, Long.BYTES);
         } catch (IOException e) {
-            ObserverIds.LOG.warn("Cannot use {} in {}, so a restart will forget its value: {}", name, dir, e.toString());
+            if (!hasWarned) ObserverIds.LOG.warn("Cannot use {} in {}, so a restart may forget it: {}", name, dir, e.toString());
+            hasWarned = true;
         }
     }
 

@@ -28,15 +28,22 @@ func (f Fixture) Segments(t require.TestingT, broker int32, topic string) []stri
 // until the copy has replaced the original. It requires Spec.LogDirs.
 func (f Fixture) MoveToOtherLogDir(broker int32, topic string) {
 	f.Helper()
-	source := filepath.Dir(f.ReplicaDir(f, broker, topic))
-	target := lo.Without(f.Cluster.Node(broker).LogDirs(), source)[0]
+	source, target := f.StartMove(broker, topic)
+	f.Await(fmt.Sprintf("broker %d has moved %s", broker, topic), func(t *assert.CollectT) {
+		require.DirExists(t, filepath.Join(target, topic+"-0"))
+		require.NoDirExists(t, filepath.Join(source, topic+"-0"))
+	})
+}
+
+// StartMove is like [Fixture.MoveToOtherLogDir], but does not wait. It returns the two log directories.
+func (f Fixture) StartMove(broker int32, topic string) (source, target string) {
+	f.Helper()
+	source = filepath.Dir(f.ReplicaDir(f, broker, topic))
+	target = lo.Without(f.Cluster.Node(broker).LogDirs(), source)[0]
 	var req kadm.AlterReplicaLogDirsReq
 	req.Add(target, kadm.TopicsSet{topic: {0: {}}})
 	resp, err := f.Admin.AlterBrokerReplicaLogDirs(f.Context(), broker, req)
 	require.NoError(f, err)
 	require.NoError(f, resp[topic][0].Err)
-	f.Await(fmt.Sprintf("broker %d has moved %s", broker, topic), func(t *assert.CollectT) {
-		require.DirExists(t, filepath.Join(target, topic+"-0"))
-		require.NoDirExists(t, filepath.Join(source, topic+"-0"))
-	})
+	return source, target
 }

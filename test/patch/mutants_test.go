@@ -121,6 +121,7 @@ var mutants = map[build][]mutant{
 			from: "first.min(start)",
 			to:   "first.max(start)",
 		},
+		{hook: "recovery-error", test: "GuardTest#aFullDiskDoesNotEmptyALogAfterACrash(java.nio.file.Path)"},
 		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerGoesBackToTheStart"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
@@ -119,6 +120,39 @@ func TestFollowersDeleteOnlyWhatALeaderHasDeleted(t *testing.T) {
 		require.Zero(c, c.logStart(3, empty))
 		require.Equal(c, c.log(c, 3, empty), c.log(c, 1, empty))
 	})
+}
+
+// TestAnEligibleReplicaSkipsNoReusedOffset lets an empty member of the ELR follow a leader that has lost its disk.
+func TestAnEligibleReplicaSkipsNoReusedOffset(t *testing.T) {
+	tier.Shard(t, "stopped")
+	c := newGuardedCluster(framework.StartMinimal(t, guardedSpec(versions.KRaft)))
+	ends := map[string]int{"shorter": 5, "longer": 25}
+	for topic := range ends {
+		c.Create(topic, []int32{1, 2}, "min.insync.replicas=2")
+		c.commit(topic, 0, 20, 2)
+		c.deleteBefore(topic, 20)
+	}
+	c.Stop(2)
+	c.Stop(1)
+	for topic := range ends {
+		require.NoError(c, os.RemoveAll(c.ReplicaDir(c, 1, topic)))
+	}
+	c.Restart(1)
+
+	client := c.Client(kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	defer client.Close()
+	for topic, end := range ends {
+		c.AwaitLeader(topic, 1)
+		for range end {
+			require.NoError(c, c.Produce(client, topic, "reused", 100))
+		}
+	}
+	c.Restart(2)
+	for topic := range ends {
+		c.AwaitISR(topic, 1, 2)
+		require.Zero(c, c.logStart(2, topic), topic)
+		c.requireFollowing(topic, c.log(c, 1, topic), 2)
+	}
 }
 
 // TestReplicasThatStartAfterTheForkCopyTheRestoredLog restores records at offsets that the other replicas have reused,

@@ -6,11 +6,22 @@
  */
 package org.apache.kafka.controller;
 
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.Map;
+import java.util.Optional;
+
+import org.apache.kafka.server.util.MockTime;
+import org.apache.kafka.storage.internals.log.LogDirFailureChannel;
+import org.apache.kafka.storage.internals.log.ProducerStateManagerConfig;
+import org.apache.kafka.storage.internals.log.UnifiedLog;
+import org.apache.kafka.storage.log.metrics.BrokerTopicStats;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 import scala.Option;
 
@@ -18,6 +29,7 @@ import static org.apache.kafka.metadata.LeaderRecoveryState.RECOVERED;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 /** What the truncation guards of both profiles have in common. Each test begins with 11 committed records. */
@@ -33,6 +45,22 @@ public class GuardTest extends PartitionFixture {
         follow(leaderEpoch, leader, RECOVERED, isr);
         diverge(1, 0);
         return isStopped() && logEnd() == 11;
+    }
+
+    @Test
+    public void aFullDiskDoesNotEmptyALogAfterACrash(@TempDir Path logDir) throws IOException {
+        var log = partition().localLogOrException();
+        Path dir = Files.createDirectory(logDir.resolve(log.dir().getName()));
+        Path segment = Files.copy(log.activeSegment().log().file().toPath(), dir.resolve("00000000000000000000.log"));
+        Files.createFile(dir.resolve("00000000000000000000.index"));
+        Files.createSymbolicLink(dir.resolve("00000000000000000011.snapshot"), Path.of("/dev/full"));
+        var time = new MockTime();
+
+        assertThrows(IOException.class, () -> UnifiedLog.create(dir.toFile(), log.config(), 0, 0, time.scheduler,
+            new BrokerTopicStats(), time, 1000, new ProducerStateManagerConfig(1000, false), 1000,
+            new LogDirFailureChannel(1), false, Optional.empty()));
+
+        assertEquals(log.size(), Files.size(segment));
     }
 
     @Test

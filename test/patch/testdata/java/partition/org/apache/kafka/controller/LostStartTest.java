@@ -143,14 +143,16 @@ public class LostStartTest extends PartitionFixture {
     }
 
     @Test
-    public void anEligibleLeaderReplicaKeepsItsOffsets() {
+    public void anEligibleLeaderReplicaKeepsItsOffsets() throws IOException {
         KRaftMetadataCache cache = mock(RETURNS_DEEP_STUBS);
         var eligible = topicsWith(new PartitionRecord().setEligibleLeaderReplicas(List.of(FOLLOWER)));
         when(cache.currentImage().topics()).thenReturn(eligible);
         when(cache.getAliveBrokerEpoch(anyInt())).thenReturn(Optional.of(1L));
         replacePartition(cache);
         elect(2, LeaderRecoveryState.RECOVERED, LEADER);
+        partition().localLogOrException().updateHighWatermark(10);
         assertFalse(read(FOLLOWER, 10, 10).divergingEpoch.isPresent());
+        assertEquals(5, read(FOLLOWER, 11, 11).divergingEpoch.get().endOffset(), "it has had records that this log lost");
     }
 
     @Test

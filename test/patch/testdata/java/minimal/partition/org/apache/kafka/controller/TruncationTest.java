@@ -7,6 +7,7 @@
 package org.apache.kafka.controller;
 
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashMap;
@@ -280,7 +281,7 @@ public class TruncationTest extends PartitionFixture {
         stopAt(10, Map.of());
         String other = startMove();
 
-        // The broker tells the controller about the move in this callback. A restart then completes it.
+        // The broker tells the controller about the move in this callback.
         assertTrue(partition().runCallbackIfFutureReplicaCaughtUp(future -> {
             assertTrue(Files.exists(future.dir().toPath().resolve("observer-refusal")));
             return scala.runtime.BoxedUnit.UNIT;
@@ -290,12 +291,11 @@ public class TruncationTest extends PartitionFixture {
     }
 
     @ParameterizedTest
-    @CsvSource({"true, true, false", "true, false, true", "false, true, true"})
+    @ValueSource(booleans = {true, false})
     @SuppressWarnings("unchecked")
-    public void aShorterCopyDoesNotReplaceTheLogAfterACrash(boolean isBehind, boolean isAssigned, boolean staysCopy) {
+    public void aCopyDoesNotReplaceTheLogAfterACrash(boolean isAssigned) {
         observeTwoEpochs(Map.of());
         String other = startMove();
-        if (isBehind) appendAsFollower(11, 3);
         Uuid directory = Uuid.randomUuid();
         ((scala.collection.mutable.Map<String, Uuid>) Reflect.call(logManager(), "directoryIds")).put(other, directory);
         var assignment = new PartitionRecord().setReplicas(List.of(LEADER))
@@ -303,7 +303,24 @@ public class TruncationTest extends PartitionFixture {
 
         withReplicaManager(replicas -> replicas.cancelIncompleteMoves(topicsWith(assignment)));
 
-        assertEquals(staysCopy, logManager().getLog(topicPartition(), true).isDefined());
+        assertEquals(!isAssigned, logManager().getLog(topicPartition(), true).isDefined());
+    }
+
+    @Test
+    public void theCommittedOffsetIsStoredOnceThatIsPossibleAgain() throws IOException {
+        observeTwoEpochs(Map.of());
+        Path file = refusal().resolveSibling("observer-committed");
+        Files.delete(file);
+        Files.createDirectory(file);
+        restart(4);
+        appendAsFollower(11, 3);
+        partition().localLogOrException().updateHighWatermark(12);
+
+        Files.delete(file);
+        appendAsFollower(12, 3);
+        partition().localLogOrException().updateHighWatermark(13);
+
+        assertEquals(13, ByteBuffer.wrap(Files.readAllBytes(file)).getLong());
     }
 
     @Test
