@@ -3,5 +3,5 @@
 
 // region recovery-error: an I/O error, such as a full disk, does not mean that the segment is corrupt
 // Kafka would empty this segment, and delete the later ones. Before 4.0, it took the log directory offline.
-if (ioe instanceof IOException) throw ioe;
+if (IOException.class.isInstance(ioe)) throw ioe; // unlike instanceof, this also compiles once Kafka has its own fix
 // endregion
