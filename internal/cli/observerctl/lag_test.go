@@ -28,7 +28,7 @@ func TestLagReportsProblems(t *testing.T) {
 	for _, command := range []string{"lag", "elect"} {
 		result := clitest.RunProcess(t, append(strings.Fields(command), "--bootstrap-server", empty.ListenAddrs()[0])...)
 		assert.Equal(t, exit.Failed, result.Code, result.Output())
-		assert.Contains(t, result.Stderr, "there are no topics, or you need DESCRIBE on them")
+		assert.Contains(t, result.Stderr, "there are no topics")
 	}
 
 	c, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(1, "orders"))

@@ -91,7 +91,7 @@ func TestPromoteUnknownAvailability(t *testing.T) {
 	reportGeneration(empty)
 	result := clitest.RunProcess(t, "demote", "1", "--yes", "--bootstrap-server", empty.ListenAddrs()[0])
 	require.Equal(t, exit.Done, result.Code, result.Output())
-	assert.Contains(t, result.Stdout, "there are no topics, or you need DESCRIBE on them")
+	assert.Contains(t, result.Stdout, "there are no topics")
 	assert.NotContains(t, result.Stdout, "writes work")
 
 	c, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.SeedTopics(1, "orders"))

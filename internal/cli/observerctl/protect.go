@@ -111,7 +111,7 @@ func runProtect(ctx context.Context, env *cmdutil.Env, o *protectOptions) error 
 		return nil
 	}
 	if len(protection.Topics) == 0 {
-		fmt.Fprintln(env.Out, "there is no topic to protect, or you need DESCRIBE on the topics")
+		fmt.Fprintln(env.Out, "there is no topic to protect")
 		return nil
 	}
 

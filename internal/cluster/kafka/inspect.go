@@ -334,6 +334,7 @@ func (in *inspection) fail(r replica, err error, acl string) {
 		in.unknownReplica.Store(true)
 	}
 	r.Problem = Reason(err, acl)
+	r.NeedsRead = acl == readTopics && errors.Is(err, kerr.TopicAuthorizationFailed)
 }
 
 // watchFollowers sets Trail, Delay and Stalled. It polls each follower whose end offset differs from its leader's,

@@ -58,6 +58,8 @@ type Log struct {
 
 	// Problem explains why the log could not be read completely. It is empty on success.
 	Problem string
+	// NeedsRead is set if the Problem is that the principal lacks READ on the topic.
+	NeedsRead bool
 
 	// candidate is the leader's epoch that [inspection.confirmPrefixes] compares next.
 	candidate EpochEnd

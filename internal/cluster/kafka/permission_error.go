@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -34,6 +35,20 @@ func (s *Snapshot) permissionError(missing []Permission, problem string) error {
 	err := newPermissionError(missing, s.Address, problem)
 	err.ClusterID = s.ClusterID
 	return err
+}
+
+// ExplainUnread adds a [PermissionError] to the failure of a command, if the principal could not read a log of s.
+func (s *Snapshot) ExplainUnread(err error) error {
+	var topics []string
+	for t, p := range s.Partitions() {
+		if slices.ContainsFunc(p.Logs, func(l Log) bool { return l.NeedsRead }) {
+			topics = append(topics, t.Name)
+		}
+	}
+	if _, explained := errors.AsType[*PermissionError](err); err == nil || explained || len(topics) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w\n%w", err, s.permissionError(OnTopics(slices.Compact(topics), OpRead), "Some logs are unknown"))
 }
 
 func newPermissionError(missing []Permission, address, problem string) *PermissionError {

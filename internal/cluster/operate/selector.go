@@ -16,8 +16,8 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-// ErrNoTopics indicates that the principal sees no partitions.
-var ErrNoTopics = errors.New("there are no topics, or you need DESCRIBE on them")
+// ErrNoTopics indicates that a snapshot has no partitions.
+var ErrNoTopics = errors.New("there are no topics")
 
 // Selector selects whole topics ("orders") and single partitions ("orders:0"), as Kafka's own tools do. The usual form
 // "orders-0" is not used for partitions, because it is also a valid topic name. An empty selector selects everything.

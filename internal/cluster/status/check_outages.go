@@ -30,6 +30,9 @@ func checkBelowMinISR(f *facts) *Finding {
 		finding.explain("Observers join automatically: %s. Run this command again in a few seconds.", forecast.WritesText())
 	}
 	finding.Advice = f.outage().PromotionSteps()
+	if len(finding.Advice) > 0 {
+		finding.explain("If watch --promote runs, it turns the policy on within seconds, and later off again.")
+	}
 
 	// Kafka 3.6 enforces a min.insync.replicas that exceeds the replication factor.
 	if topics := f.topicsWhere(func(p health.Partition) bool { return p.MinISR() > len(p.Replicas) }); len(topics) > 0 {

@@ -2,9 +2,15 @@ package operate
 
 import (
 	"fmt"
+	"io"
+	"net/http"
+	"os"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -24,7 +30,12 @@ type principal struct {
 	hidden []string
 	// monitor and change are the exit codes of the commands that report, and of the dry runs.
 	monitor, change int
+	// lacksACLs is set if a grant, rather than the removal of a DENY rule, would let the commands succeed.
+	lacksACLs bool
 }
+
+// withFullView returns the exit code of a command that needs only to see all topics.
+func (p principal) withFullView() int { return lo.Ternary(len(p.hidden) == 0, exit.Done, exit.Refused) }
 
 func principals() []principal {
 	toMonitor := []kadm.ACLOperation{kadm.OpDescribe, kadm.OpDescribeConfigs}
@@ -36,50 +47,66 @@ func principals() []principal {
 	}
 	toOperate := func(name string, pattern kadm.ACLPattern) []*kadm.ACLBuilder {
 		return []*kadm.ACLBuilder{
-			cluster(kadm.OpAlter, kadm.OpAlterConfigs),
+			cluster(kadm.OpAlter, kadm.OpAlterConfigs, kadm.OpClusterAction),
 			topics(name, kadm.OpRead, kadm.OpAlterConfigs).ResourcePatternType(pattern),
 			kadm.NewACLs().Groups("*").Operations(kadm.OpRead),
+			kadm.NewACLs().TransactionalIDs("*").Operations(kadm.OpWrite),
 		}
 	}
 	return []principal{
 		{name: "operator", acls: toOperate("*", kadm.ACLPatternLiteral), monitor: exit.Done, change: exit.Done},
-		{name: "monitor", acls: []*kadm.ACLBuilder{cluster(), topics("*")}, monitor: exit.Done, change: exit.Refused},
+		{
+			name: "monitor", acls: []*kadm.ACLBuilder{cluster(), topics("*")},
+			monitor: exit.Done, change: exit.Refused, lacksACLs: true,
+		},
 		{
 			name: "prefixed", acls: toOperate("ord", kadm.ACLPatternPrefixed), hidden: []string{"cards"},
-			monitor: exit.Failed, change: exit.Refused,
+			monitor: exit.Failed, change: exit.Refused, lacksACLs: true,
 		},
 		{
 			name: "denied", acls: toOperate("*", kadm.ACLPatternLiteral), hidden: []string{"cards"},
 			monitor: exit.Failed, change: exit.Refused,
 		},
-		{name: "nobody", hidden: []string{"cards", "orders"}, monitor: exit.Failed, change: exit.Refused},
+		{name: "nobody", hidden: []string{"cards", "orders"}, monitor: exit.Failed, change: exit.Refused, lacksACLs: true},
 	}
 }
 
-// TestNoResultClaimsMoreThanItsPrincipalCanSee runs the commands of the default profile with a real authorizer.
+// TestNoResultClaimsMoreThanItsPrincipalCanSee runs each command that connects to a cluster, with a real authorizer.
 func TestNoResultClaimsMoreThanItsPrincipalCanSee(t *testing.T) {
 	tier.Shard(t, "principals")
-	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
-		t.Run(string(mode), func(t *testing.T) {
-			o := startWithPrincipals(t, mode)
-			for _, p := range principals() {
-				t.Run(p.name, func(t *testing.T) { o.as(t, p.name).checkCommands(p) })
-			}
-		})
-	}
-}
-
-func startWithPrincipals(t *testing.T, mode versions.Mode) operator {
 	users := map[string]string{localkafka.Admin: "secret"}
 	for _, p := range principals() {
 		users[p.name] = "secret"
 	}
-	o := operator{framework.StartMinimal(t, localkafka.Spec{Mode: mode, Brokers: 4, Users: users})}
-	admin := o.as(t, localkafka.Admin)
+
+	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
+		spec := localkafka.Spec{Mode: mode, Brokers: 4, Users: users}
+		t.Run(string(mode)+"/minimal", func(t *testing.T) {
+			operator{framework.StartMinimal(t, spec)}.asEachPrincipal(func(o operator, p principal) {
+				o.checkReports(p)
+				o.checkWatch(p)
+				o.checkChanges(p)
+			})
+		})
+		t.Run(string(mode)+"/full", func(t *testing.T) {
+			operator{framework.Start(t, spec)}.asEachPrincipal(operator.checkRecovery)
+		})
+	}
+}
+
+func (o operator) asEachPrincipal(check func(operator, principal)) {
+	o.createTopicsAndACLs()
+	for _, p := range principals() {
+		o.Run(p.name, func(t *testing.T) { check(o.as(t, p.name), p) })
+	}
+}
+
+func (o operator) createTopicsAndACLs() {
+	admin := o.as(o.T, localkafka.Admin)
 	admin.Command(exit.Done, "demote", "4", "--yes")
 	for _, topic := range []string{"orders", "cards"} {
 		o.Create(topic, []int32{1, 2, 3, 4})
-		require.NoError(t, o.Produce(o.Client(), topic, "key", 100))
+		require.NoError(o, o.Produce(o.Client(), topic, "key", 100))
 	}
 
 	rules := []*kadm.ACLBuilder{kadm.NewACLs().Topics("cards").Operations(kadm.OpAll).Deny("User:denied").DenyHosts("*")}
@@ -94,7 +121,6 @@ func startWithPrincipals(t *testing.T, mode versions.Mode) operator {
 	}
 	o.awaitACLs(count)
 	admin.awaitVerdict(status.OK, 2)
-	return o
 }
 
 const login = `security.protocol=SASL_PLAINTEXT
@@ -109,33 +135,80 @@ func (o operator) as(t *testing.T, user string) operator {
 	return o
 }
 
-func (o operator) checkCommands(p principal) {
-	run := func(code int, args ...string) {
-		output := o.Command(code, args...)
-		for _, topic := range p.hidden {
-			require.NotContains(o, output, topic)
-		}
+// runAs runs a command line, which must not reveal a hidden topic.
+func (o operator) runAs(p principal, code int, line string) {
+	output := o.Command(code, strings.Fields(line)...)
+	o.requireHidden(p, output)
+	if code != exit.Done && p.lacksACLs {
+		require.Contains(o, output, "kafka-acls.sh --add", "the command that grants what is missing")
+	}
+}
+
+func (o operator) requireHidden(p principal, output string) {
+	for _, topic := range p.hidden {
+		require.NotContains(o, output, topic)
+	}
+}
+
+func (o operator) checkReports(p principal) {
+	for _, line := range []string{"status -v", "status -o json", "status --can-restart 1"} {
+		o.runAs(p, p.monitor, line)
+	}
+	o.runAs(p, p.withFullView(), "lag")
+	if len(p.hidden) == 1 {
+		o.runAs(p, exit.Done, "status --visible-topics-only")
+	}
+}
+
+func (o operator) checkWatch(p principal) {
+	address := framework.Loopback(framework.ReservePort(o))
+	args := []string{"watch", "--promote", "--partition-metrics", "--state-dir", o.TempDir(), "--listen", address}
+	watch := framework.StartDaemon(o, framework.Observerctl(o), slices.Concat(args, o.Connection)...)
+	missing := lo.Ternary(p.name == "monitor" || p.name == "nobody", 1, 0)
+	verdict := lo.Ternary(p.monitor == exit.Done, status.OK, status.Unknown)
+
+	o.Await("the metrics of watch", func(t *assert.CollectT) {
+		response, err := http.Get("http://" + address + "/metrics")
+		require.NoError(t, err)
+		defer response.Body.Close()
+		metrics, err := io.ReadAll(response.Body)
+		require.NoError(t, err)
+		o.requireHidden(p, string(metrics))
+		require.Contains(t, string(metrics), fmt.Sprintf("observer_patch_verdict{verdict=%q} 1", verdict))
+		require.Contains(t, string(metrics), fmt.Sprint("observer_patch_missing_permissions ", missing))
+	})
+
+	require.NoError(o, watch.Terminate())
+	log, err := os.ReadFile(watch.LogPath)
+	require.NoError(o, err)
+	o.requireHidden(p, string(log))
+}
+
+// checkChanges leaves the roles and the policy as they were.
+func (o operator) checkChanges(p principal) {
+	for _, line := range []string{
+		"drain 4 --dry-run", "elect --dry-run", "promote 4 --yes", "demote 4 --yes", "policy on --yes", "policy off --yes",
+		"protect --all --yes", "reassign --cancel --yes",
+	} {
+		o.runAs(p, p.change, line)
+	}
+	o.runAs(p, p.withFullView(), "accept-loss --yes") // no replica has stopped
+	if len(p.hidden) == 1 {
+		o.runAs(p, exit.Done, "policy on --dry-run --visible-topics-only")
+		o.runAs(p, exit.Refused, "drain 4 --yes --visible-topics-only")
+	}
+}
+
+// checkRecovery runs the commands of the full profile.
+func (o operator) checkRecovery(p principal) {
+	o.runAs(p, p.monitor, "status -v")
+	o.runAs(p, p.change, "switchover --all --dry-run --to "+localkafka.Rack(3)+","+localkafka.Rack(4))
+	o.runAs(p, p.withFullView(), "salvage report")
+	for _, line := range []string{"salvage --dry-run", "salvage export --export-dir " + o.TempDir()} {
+		o.runAs(p, p.change, line)
 	}
 
-	run(p.monitor, "status", "-v")
-	run(p.monitor, "status", "-o", "json")
-	run(p.monitor, "status", "--can-restart", "1")
-	if len(p.hidden) == 0 {
-		run(exit.Done, "lag")
-	} else {
-		run(exit.Refused, "lag")
-	}
-	for _, args := range [][]string{{"policy", "on"}, {"promote", "4"}, {"drain", "4"}, {"elect"}} {
-		run(p.change, append(args, "--dry-run")...)
-	}
-	if len(p.hidden) > 0 {
-		for _, args := range [][]string{{"demote", "4"}, {"protect", "--all"}, {"reassign", "--cancel"}, {"accept-loss"}} {
-			run(exit.Refused, append(args, "--yes")...)
-		}
-	}
-	if len(p.hidden) == 1 {
-		run(exit.Done, "status", "--visible-topics-only")
-		run(exit.Done, "policy", "on", "--dry-run", "--visible-topics-only")
-		run(exit.Refused, "drain", "4", "--yes", "--visible-topics-only")
-	}
+	// A rehearsal reports missing permissions as a failed check.
+	rehearsed := lo.Ternary(p.name == "monitor", exit.Failed, p.change)
+	o.runAs(p, rehearsed, "failover --rehearse --accept quorum --accept fencing --to "+localkafka.Rack(4))
 }

@@ -32,6 +32,8 @@ type Changer struct {
 	Progress textutil.Progress
 	Copies   CopyScreen
 	advice   []advice.Procedure
+	// inspected is the snapshot from which the command plans.
+	inspected *kafka.Snapshot
 }
 
 // AddFlags registers the flags of the connection and of the runner.
@@ -78,6 +80,9 @@ func (c *Changer) Perform(env *Env, run func(*Env) error) (Outcome, error) {
 	c.advice = []advice.Procedure{}
 
 	err := run(textEnv)
+	if c.inspected != nil && !errors.Is(err, cli.ErrReported) {
+		err = c.inspected.ExplainUnread(err)
+	}
 	if denied, ok := errors.AsType[*kafka.PermissionError](err); ok {
 		c.Runner.MissingPermissions = denied.Missing
 	}

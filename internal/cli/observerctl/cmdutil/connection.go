@@ -112,6 +112,7 @@ func (c *Changer) ConnectIf(
 	}
 
 	c.Runner.Cluster = operate.ClusterOf(client, s)
+	c.inspected = s
 	if err := checkPatch(s); err != nil {
 		client.Close()
 		return nil, nil, err

@@ -10,6 +10,7 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/observerctl/cmdutil"
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/errkind"
@@ -73,7 +74,7 @@ func (r *rehearsalFlags) rehearse(
 	c.outcome.Rehearsal = rehearsal
 
 	show := func() error {
-		printRehearsal(c.Runner.Out, rehearsal, c.verbose)
+		printRehearsal(c.Runner.Out, rehearsal, kafka.GrantSteps(rehearsal.MissingPermissions, s.Address), c.verbose)
 		return nil
 	}
 	if _, err := c.Runner.Run(ctx, client, s, &operate.Plan{Show: show}); err != nil {
@@ -85,7 +86,7 @@ func (r *rehearsalFlags) rehearse(
 	return nil
 }
 
-func printRehearsal(w io.Writer, r *failover.Rehearsal, verbose bool) {
+func printRehearsal(w io.Writer, r *failover.Rehearsal, grants []advice.Step, verbose bool) {
 	fmt.Fprintf(w, "Rehearsal: a failover after the loss of %s.\n", textutil.Brokers(r.Lost))
 	for _, f := range r.Findings {
 		switch {
@@ -98,6 +99,9 @@ func printRehearsal(w io.Writer, r *failover.Rehearsal, verbose bool) {
 		}
 	}
 
+	for _, grant := range grants {
+		fmt.Fprintf(w, "  %s\n", grant.Instruction(advice.Connection{}))
+	}
 	for _, remark := range r.Tuning {
 		fmt.Fprintln(w, remark)
 	}

@@ -82,6 +82,7 @@ func (o *exportOptions) run(ctx context.Context, env *cmdutil.Env, names operate
 	}
 
 	ranges, incomplete := salvage.DivergedRanges(s, names, o.bothSides)
+	incomplete = s.ExplainUnread(incomplete)
 	if err := operate.CheckFullPatch(s); err != nil {
 		// A broker without the full patch truncates records without saving them, so the export may be incomplete. Still
 		// export what the other brokers have kept.
