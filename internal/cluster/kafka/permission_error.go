@@ -37,7 +37,8 @@ func (s *Snapshot) permissionError(missing []Permission, problem string) error {
 	return err
 }
 
-// ExplainUnread adds a [PermissionError] to the failure of a command, if the principal could not read a log of s.
+// ExplainUnread adds the missing grant to the failure of a command, if the principal could not read a log of s. The
+// kind of the error stays, because the command may have changed something.
 func (s *Snapshot) ExplainUnread(err error) error {
 	var topics []string
 	for t, p := range s.Partitions() {
@@ -48,7 +49,8 @@ func (s *Snapshot) ExplainUnread(err error) error {
 	if _, explained := errors.AsType[*PermissionError](err); err == nil || explained || len(topics) == 0 {
 		return err
 	}
-	return fmt.Errorf("%w\n%w", err, s.permissionError(OnTopics(slices.Compact(topics), OpRead), "Some logs are unknown"))
+	grants := GrantSteps(OnTopics(slices.Compact(topics), OpRead), s.Address)
+	return errors.Join(err, advice.ErrorWithSteps("An administrator can grant READ", grants))
 }
 
 func newPermissionError(missing []Permission, address, problem string) *PermissionError {

@@ -204,11 +204,10 @@ func (o operator) checkRecovery(p principal) {
 	o.runAs(p, p.monitor, "status -v")
 	o.runAs(p, p.change, "switchover --all --dry-run --to "+localkafka.Rack(3)+","+localkafka.Rack(4))
 	o.runAs(p, p.withFullView(), "salvage report")
-	for _, line := range []string{"salvage --dry-run", "salvage export --export-dir " + o.TempDir()} {
-		o.runAs(p, p.change, line)
-	}
 
-	// A rehearsal reports missing permissions as a failed check.
-	rehearsed := lo.Ternary(p.name == "monitor", exit.Failed, p.change)
-	o.runAs(p, rehearsed, "failover --rehearse --accept quorum --accept fencing --to "+localkafka.Rack(4))
+	// These report what they could not check, and fail.
+	code := lo.Ternary(p.name == "monitor", exit.Failed, p.change)
+	o.runAs(p, code, "salvage --dry-run")
+	o.runAs(p, code, "salvage export --export-dir "+o.TempDir())
+	o.runAs(p, code, "failover --rehearse --accept quorum --accept fencing --to "+localkafka.Rack(4))
 }
