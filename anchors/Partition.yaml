@@ -46,7 +46,11 @@ anchors:
   replace: readFromLocalLog(localLog)
 - hunk: empty-log/checkpoint
   at: "logManager.truncateTo("
-  replace: "logManager.truncateTo(Map(topicPartition -> offset), isFuture = isFuture)"
+  replace: "logManager.truncateTo(util.Map.of(topicPartition, offset), isFuture)"
+  older:
+  - {releases: "<4.4", from: "util.Map.of(topicPartition, offset), isFuture", to: "Map(topicPartition -> offset), isFuture = isFuture"}
+- hunk: move-files/resume
+  after: "updateHighWatermark(log)"
 - hunk: move-files
   at: "if (log.exists(_.logEndOffset == futurePartitionLog.logEndOffset))"
   replace: log.exists(_.logEndOffset == futurePartitionLog.logEndOffset)

@@ -37,10 +37,13 @@ def isStarting: Boolean = !highWatermarkCheckPointThreadStarted.get
 def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = topics.topicsById.values.forEach { topic =>
   topic.partitions.forEach { (id, partition) =>
     val tp = new TopicPartition(topic.name, id)
-    val copy = logManager.getLog(tp, true)
+    val (log, copy) = (logManager.getLog(tp), logManager.getLog(tp, true))
     val isAssigned = !copy.isEmpty && partition.replicas.contains(config.brokerId) &&
       !logManager.directoryId(copy.get.parentDir).filter(_ == partition.directory(config.brokerId)).isEmpty
-    if (isAssigned && !logManager.getLog(tp).isEmpty) logManager.asyncDelete(tp, true, true, false)
+    if (isAssigned && !log.isEmpty) {
+      val needsCopy = logDirFailureChannel.hasOfflineLogDir(log.get.parentDir) || copy.get.logEndOffset > log.get.logEndOffset
+      if (needsCopy) ObserverCell.copyAll(log.get.dir, copy.get.dir) else logManager.asyncDelete(tp, true, true, false)
+    }
   }
 }
 

@@ -168,9 +168,12 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 			add(diverged, fmt.Sprintf("%d:%d:%s", l.stoppedIn, l.divergedFrom, l.saveState))
 		} else if l != nil && l.refusal != nil && view.online(p, b.id) {
 			add(diverged, fmt.Sprintf("%d:%d:unsaved", p.LeaderEpoch, l.refusal.fork))
+		}
+		l := p.logs[b.id]
+		if l != nil && view.online(p, b.id) && (l.refusal != nil || isMinimal && l.highWatermark < l.committed) {
 			add(fmt.Sprintf("committed.%s-%d", p.topic.name, p.index), fmt.Sprint(l.committed))
 		}
-		if l := p.logs[b.id]; l != nil && l.lostStart != nil && p.Leader == b.id {
+		if l != nil && l.lostStart != nil && p.Leader == b.id {
 			add(fmt.Sprintf("lost-start.%s-%d", p.topic.name, p.index), fmt.Sprint(*l.lostStart))
 		}
 		if name := fmt.Sprintf("%s-%d", p.topic.name, p.index); b.oldCopies[name] != "" {

@@ -144,6 +144,12 @@ func (l *log) loseFrom(offset int64) {
 	}
 }
 
+// ForgetWatermark resets a replica's high watermark, as a crash does before Kafka's first checkpoint of it.
+func (c *Cluster) ForgetWatermark(topic string, partition, broker int32) {
+	defer c.lock()()
+	c.partition(topic, partition).logs[broker].highWatermark = 0
+}
+
 // ReplaceDisk deletes all logs of stopped brokers.
 func (c *Cluster) ReplaceDisk(brokers ...int32) {
 	defer c.lock()()

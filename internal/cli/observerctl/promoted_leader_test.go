@@ -252,3 +252,19 @@ func TestKeptLogsThatConflictAreElectedOnlyByChoice(t *testing.T) {
 		require.Equal(t, advice.RecoversByHand, c.Status(exit.Failed).Advice[0].Steps[0].Forecast.Effect)
 	})
 }
+
+func TestAConflictShowsDespiteAnOutdatedHighWatermark(t *testing.T) {
+	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.WriteOrders(5)
+		c.Kill(1, 2, 3, 4)
+		c.LoseTail(2, 1, 2, 3)
+		c.Start(1, 2, 3)
+		c.WriteOrders(5)
+		c.Kill(1)
+		c.Kill(2, 3)
+		c.Start(1, 4)
+		c.ForgetWatermark("orders", 0, 4)
+
+		c.Run(exit.Refused, "elect --fenced --dry-run", "different records")
+	})
+}

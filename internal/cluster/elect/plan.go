@@ -123,14 +123,15 @@ func refuseConflict(p health.Partition, e triage.Election) triage.Election {
 	return e
 }
 
-// committedEnd returns the offset below which a replica has seen its records committed. The high watermark of a stopped
-// replica is too low after a crash. If its guard has no plausible offset either, all of its records count.
+// committedEnd returns the offset below which a replica has seen its records committed. The high watermark is too low
+// after a crash. If the guard of a stopped replica has no plausible offset either, all of its records count.
 func committedEnd(p health.Partition, l kafka.Log) int64 {
-	if !p.KeepsLostRecords(l.Broker) {
-		return l.Watermark
-	}
 	state := p.Snapshot.States[l.Broker]
-	if committed := state.Committed[p.PartitionID()]; committed > state.Stopped[p.PartitionID()].From {
+	committed := state.Committed[p.PartitionID()]
+	if !p.KeepsLostRecords(l.Broker) {
+		return max(l.Watermark, committed)
+	}
+	if committed > state.Stopped[p.PartitionID()].From {
 		return committed
 	}
 	return l.End.Value

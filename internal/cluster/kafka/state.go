@@ -45,7 +45,8 @@ type BrokerState struct {
 	// Stopped holds the replicas that the patch's truncation guard has stopped, because they contain records that their
 	// leader lacks.
 	Stopped map[PartitionID]StoppedReplica
-	// Committed holds the highest high watermark that each stopped replica has had, with the minimal profile.
+	// Committed holds the highest high watermark that a replica has had, if it has stopped or its present one is lower.
+	// Only the minimal profile reports it.
 	Committed map[PartitionID]int64
 	// LostStart holds the offset at which a log should start, if this broker leads it and has lost its first segments.
 	LostStart map[PartitionID]int64

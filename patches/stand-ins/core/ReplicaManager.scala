@@ -5,10 +5,10 @@
 ObserverState.replicas = entries => {
   oldCopies.foreach { case (tp, dir) => entries.accept(s"old-copy.$tp", dir) }
   onlinePartitionsIterator.foreach { partition =>
-    partition.divergence.foreach { divergence =>
-      entries.accept(s"diverged.${partition.topicPartition}", divergence)
-      entries.accept(s"committed.${partition.topicPartition}", partition.truncationGuard.committed.toString)
-    }
+    val (divergence, committed) = (partition.divergence, partition.truncationGuard.committed)
+    divergence.foreach(entries.accept(s"diverged.${partition.topicPartition}", _))
+    if (divergence.isDefined || partition.log.exists(_.highWatermark < committed))
+      entries.accept(s"committed.${partition.topicPartition}", committed.toString)
     partition.lostStart.foreach(start => entries.accept(s"lost-start.${partition.topicPartition}", start.toString))
   }
 }

@@ -102,9 +102,8 @@ public final class ObserverTruncationGuard {
     }
 
     private void setCommitted(long offset) {
-        boolean lowersStored = (offset < committed || !isLoaded) && offset < storedCommitted.get(log.dir());
         committed = offset;
-        if (lowersStored || offset > 0 && ObserverConfig.hasList()) storedCommitted.set(log.dir(), offset);
+        if (offset != storedCommitted.get(log.dir())) storedCommitted.set(log.dir(), offset);
     }
 
     public boolean isStopped() {

@@ -68,6 +68,7 @@ import org.apache.kafka.server.network.BrokerEndPoint;
 import org.apache.kafka.server.replica.Replica;
 import org.apache.kafka.storage.internals.log.AppendOrigin;
 import org.apache.kafka.storage.internals.log.LogConfig;
+import org.apache.kafka.storage.internals.log.LogDirFailureChannel;
 import org.apache.kafka.storage.internals.log.LogOffsetMetadata;
 import org.apache.kafka.storage.internals.log.VerificationGuard;
 
@@ -88,6 +89,7 @@ import static scala.jdk.javaapi.CollectionConverters.asScala;
 
 /** A real partition on broker 101. Once it leads, min.insync.replicas is 2, and the log has 10 records. */
 abstract class PartitionFixture extends AbstractPartitionTest {
+    final LogDirFailureChannel logDirFailures = mock();
     static final int LEADER = 101;
 
     final FailedPartitions failedPartitions = new FailedPartitions();
@@ -214,7 +216,7 @@ abstract class PartitionFixture extends AbstractPartitionTest {
     void withReplicaManager(Consumer<ReplicaManager> test) {
         KafkaConfig config = brokerConfig();
         ReplicaManager replicas = new ReplicaManagerBuilder().setConfig(config).setLogManager(logManager())
-            .setMetadataCache(metadataCache()).setLogDirFailureChannel(mock()).setQuotaManagers(mock())
+            .setMetadataCache(metadataCache()).setLogDirFailureChannel(logDirFailures).setQuotaManagers(mock())
             .setAlterPartitionManager(alterPartitionManager()).setScheduler(mock()).setTime(time()).build();
         try {
             replicas.allPartitions().put(topicPartition(), new HostedPartition.Online(partition()));

@@ -19,9 +19,12 @@ import java.util.Set;
 import kafka.server.ReplicaFetcherThread;
 
 import org.apache.kafka.common.Uuid;
+import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.common.metadata.PartitionRecord;
+import org.apache.kafka.common.record.MemoryRecords;
+import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverOldCopy;
 import org.apache.kafka.server.ResultWithPartitions;
@@ -291,19 +294,69 @@ public class TruncationTest extends PartitionFixture {
     }
 
     @ParameterizedTest
-    @ValueSource(booleans = {true, false})
+    @CsvSource(delimiter = '|', textBlock = """
+        # the controller knows of the move | end of the log | its directory has failed | the copy stays
+        true  | 12 | false | false
+        true  | 11 | false | false
+        true  | 10 | false | true
+        true  | 12 | true  | true
+        false | 12 | false | true
+        """)
     @SuppressWarnings("unchecked")
-    public void aCopyDoesNotReplaceTheLogAfterACrash(boolean isAssigned) {
+    public void aCopyReplacesOnlyAWorseLogAfterACrash(boolean isAssigned, long end, boolean hasFailed, boolean stays) {
         observeTwoEpochs(Map.of());
         String other = startMove();
+        appendAsFollower(11, 3);
+        var log = partition().localLogOrException();
+        log.truncateTo(end);
         Uuid directory = Uuid.randomUuid();
         ((scala.collection.mutable.Map<String, Uuid>) Reflect.call(logManager(), "directoryIds")).put(other, directory);
         var assignment = new PartitionRecord().setReplicas(List.of(LEADER))
             .setDirectories(List.of(isAssigned ? directory : Uuid.randomUuid()));
 
-        withReplicaManager(replicas -> replicas.cancelIncompleteMoves(topicsWith(assignment)));
+        withReplicaManager(replicas -> {
+            when(logDirFailures.hasOfflineLogDir(log.parentDir())).thenReturn(hasFailed);
+            replicas.cancelIncompleteMoves(topicsWith(assignment));
+        });
 
-        assertEquals(!isAssigned, logManager().getLog(topicPartition(), true).isDefined());
+        var copy = logManager().getLog(topicPartition(), true);
+        assertEquals(stays, copy.isDefined());
+        if (stays) assertEquals(isAssigned, Files.exists(copy.get().dir().toPath().resolve("observer-committed")));
+    }
+
+    @Test
+    public void aMoveResumesFromWhatWasFlushed() {
+        observeTwoEpochs(Map.of());
+        startMove();
+        var copy = logManager().getLog(topicPartition(), true).get();
+        for (long offset = 11; offset < 14; offset++) {
+            copy.appendAsFollower(MemoryRecords.withRecords(offset, Compression.NONE, 3, new SimpleRecord(new byte[1])), 3);
+            if (offset == 11) copy.flush(false);
+        }
+
+        restart(5);
+        partition().createLogIfNotExists(false, true, offsetCheckpoints(), topicId(), Option.empty());
+
+        assertEquals(12, copy.logEndOffset());
+    }
+
+    @Test
+    public void recordsFromBeforeTheFirstListAreKeptAfterACrash() throws IOException {
+        observeTwoEpochs(Map.of());
+        configure(Map.of());
+        appendAsFollower(11, 3);
+        partition().localLogOrException().updateHighWatermark(12);
+        configure(Map.of("observer.broker.ids", "103"));
+        restart(5);
+        diverge(3, 11);
+        assertTrue(isStopped());
+    }
+
+    @Test
+    public void aCommittedOffsetAboveTheHighWatermarkIsReported() {
+        observeTwoEpochs(Map.of());
+        restart(5);
+        withReplicaManager(replicas -> assertEquals("11", describe("observer.state").get("committed." + topicPartition())));
     }
 
     @Test
