@@ -23,11 +23,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"time"
 
 	"github.com/samber/lo"
-	"github.com/samber/lo/parallel"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/group"
@@ -277,30 +274,8 @@ func Permissions(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o
 		// Groups and transactions are repaired from their coordinators' logs, whichever topics are selected.
 		kafka.OnTopics([]string{group.OffsetsTopic, txn.StateTopic}, kafka.OpDescribe, kafka.OpRead),
 		kafka.ToReadGroups(kafka.Wildcard),
-		kafka.ToReadGroups(lo.Without(ListGroups(ctx, client, s), o.SkipGroups...)...),
+		kafka.ToReadGroups(lo.Without(client.ListGroups(ctx, s), o.SkipGroups...)...),
 	)
-}
-
-// listingTimeout keeps a broker that has just failed from delaying a failover.
-const listingTimeout = 2 * time.Second
-
-// ListGroups returns the consumer groups that the responsive brokers report. Checking each group by name detects DENY
-// rules for individual groups. Groups with an offline coordinator are missing from the result, so for them
-// [Permissions] can only check the wildcard resource "*".
-func ListGroups(ctx context.Context, client *kafka.Client, s *kafka.Snapshot) []string {
-	ctx, cancel := context.WithTimeout(ctx, listingTimeout)
-	defer cancel()
-
-	brokers := s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && !b.Unresponsive })
-	return slices.Concat(parallel.Map(brokers, func(broker int32, _ int) []string {
-		resp, err := client.Ask(ctx, broker, kmsg.NewPtrListGroupsRequest())
-		if err != nil {
-			return nil
-		}
-
-		groups := resp.(*kmsg.ListGroupsResponse).Groups
-		return lo.Map(groups, func(g kmsg.ListGroupsResponseGroup, _ int) string { return g.Group })
-	})...)
 }
 
 // DirIfExporting returns the export directory, or "" if the operator has chosen to skip the export.

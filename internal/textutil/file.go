@@ -37,6 +37,9 @@ func Decode(content []byte, withoutMark encoding.Encoding) ([]byte, error) {
 	return text, err
 }
 
+// UnixLines replaces each CRLF with a newline.
+func UnixLines(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
+
 // LineAt returns the number of the line that contains the byte at offset. The first line is 1.
 func LineAt(text []byte, offset int) int {
 	return 1 + bytes.Count(text[:min(offset, len(text))], []byte("\n"))

@@ -10,7 +10,7 @@ import (
 // DecodeYAML decodes text into a struct. Unknown and duplicate keys are errors. It never panics.
 func DecodeYAML(text []byte, into any) (err error) {
 	defer recoverFromDecoder(&err)
-	return yaml.UnmarshalWithOptions(text, into, yaml.Strict())
+	return yaml.UnmarshalWithOptions(UnixLines(text), into, yaml.Strict()) // with CRLF, it counts a comment as two lines
 }
 
 // DecodeYAMLNode is like [DecodeYAML], for a part of a parsed file.

@@ -79,7 +79,7 @@ func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection
 		return reportNothingToAccept(env, s)
 	}
 	if err == nil {
-		plan.ReadDetails(ctx, client)
+		err = plan.ReadDetails(ctx, client)
 	}
 	o.outcome.Replicas, o.outcome.Rewinds = slices.Concat(plan.Replicas, plan.Blocked), plan.Rewinds
 	if err != nil {

@@ -213,7 +213,7 @@ func (o *electOptions) runRestore(
 	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot,
 ) error {
 	note, err := operate.LoadElection(s)
-	if err = cmp.Or(operate.CheckTopics(s, nil), err); err != nil {
+	if err = cmp.Or(operate.CheckTopics(s, nil), err, note.CheckVisible(s)); err != nil {
 		return err
 	}
 	if note == nil {

@@ -57,7 +57,7 @@ func runLag(
 	if len(names) == 0 {
 		err = s.CheckVisible()
 	}
-	if err := cmp.Or(err, names.Validate(s)); err != nil {
+	if err := cmp.Or(err, s.CheckRolesVisible(), names.Validate(s)); err != nil {
 		return err
 	}
 

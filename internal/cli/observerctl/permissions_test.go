@@ -44,6 +44,7 @@ func TestNoCommandConcludesAnythingFromAPartialView(t *testing.T) {
 
 				c.Run(exit.Done, "status --visible-topics-only", "visible topics only")
 				c.Run(exit.Done, "status --can-restart 1 --visible-topics-only", "only the 1 topic")
+				c.Run(exit.Done, "protect orders --visible-topics-only")
 				require.NotEmpty(c.T, c.Advised(exit.Done, "policy on --visible-topics-only").Risks)
 				c.Kill(1, 2, 3)
 				c.Run(exit.Refused, "elect --fenced")
@@ -70,6 +71,10 @@ func TestStoredSettingsDoNotRevealAHiddenTopic(t *testing.T) {
 				for _, line := range []string{"status -v", "status -o json", "policy", "policy -o json"} {
 					args := strings.Fields(line + " --visible-topics-only")
 					require.NotContains(c.T, c.Try(c.T.Context(), args...).Output(), "cards", line)
+				}
+				if minimal != nil { // a hidden topic would keep its lowered min.insync.replicas for good
+					c.Start(1, 2, 3)
+					c.RunReadOnly(exit.Refused, "elect --restore --visible-topics-only")
 				}
 			})
 		})
@@ -101,10 +106,21 @@ func TestAMissingPermissionComesWithItsCommand(t *testing.T) {
 		require.True(c.T, report.Observers.Unknown)
 		granted := report.Advice[0].Steps[0].Targets.ACL
 		require.Equal(c.T, &advice.ACL{Resource: "CLUSTER", Operation: "DESCRIBE_CONFIGS"}, granted)
+		c.Run(exit.Refused, "lag", "--operation DESCRIBECONFIGS --cluster")
 
 		deny(c, kafka.ToReadGroups(kafka.Wildcard))
 		c.RunReadOnly(exit.Refused, "elect --dry-run",
 			"kafka-acls.sh --add --allow-principal User:NAME --operation READ --group '*'")
+	})
+}
+
+func TestAcceptLossRefusesIfAGroupIsDenied(t *testing.T) {
+	ctltest.WithIncident(t, fakekafka.Spec{Minimal: allBrokers}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+		loseReadRecords(c)
+		deny(c, kafka.ToReadGroups("billing"))
+
+		c.RunReadOnly(exit.Refused, "accept-loss", "DENY")
+		require.NotContains(c.T, c.Run(exit.Refused, "accept-loss"), "billing")
 	})
 }
 

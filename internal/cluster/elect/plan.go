@@ -69,7 +69,7 @@ type Plan struct {
 func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 	plan := &Plan{s: s, journal: newJournal(s)}
 	earlier, err := operate.LoadElection(s)
-	if err := cmp.Or(selection.Validate(s), operate.CheckTopics(s, nil), err); err != nil {
+	if err := cmp.Or(selection.Validate(s), operate.CheckTopics(s, nil), err, earlier.CheckVisible(s)); err != nil {
 		return plan, err
 	}
 	plan.note, plan.resumes = lo.FromPtr(earlier), earlier != nil

@@ -419,6 +419,7 @@ func (c *Client) topicConfigs(ctx context.Context, s *Snapshot) error {
 			}
 			if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 				first = cmp.Or(first, fmt.Errorf("topic %s: %w", r.ResourceName, err))
+				t.needsDescribeConfigs = errors.Is(err, kerr.TopicAuthorizationFailed)
 				continue
 			}
 

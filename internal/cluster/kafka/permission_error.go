@@ -37,25 +37,35 @@ func (s *Snapshot) permissionError(missing []Permission, problem string) error {
 	return err
 }
 
-// ExplainUnread adds the missing grant to the failure of a command, if the principal could not read a log of s. The
-// kind of the error stays, because the command may have changed something.
-func (s *Snapshot) ExplainUnread(err error) error {
-	var topics []string
-	for t, p := range s.Partitions() {
-		if slices.ContainsFunc(p.Logs, func(l Log) bool { return l.NeedsRead }) {
-			topics = append(topics, t.Name)
+// DeniedReads returns the permissions without which a topic's settings, or a log that matters, could not be read.
+func (s *Snapshot) DeniedReads() (missing []Permission) {
+	for _, t := range s.Topics {
+		if t.needsDescribeConfigs {
+			missing = append(missing, OnTopics([]string{t.Name}, OpDescribeConfigs)...)
+		}
+		needsRead := func(p Partition) bool { return slices.ContainsFunc(p.Logs, func(l Log) bool { return l.NeedsRead }) }
+		if slices.ContainsFunc(t.Partitions, needsRead) {
+			missing = append(missing, OnTopics([]string{t.Name}, OpRead)...)
 		}
 	}
-	if _, explained := errors.AsType[*PermissionError](err); err == nil || explained || len(topics) == 0 {
+	return missing
+}
+
+// ExplainUnread adds the grants for [Snapshot.DeniedReads] to the failure of a command. The kind of the error stays,
+// because the command may have changed something.
+func (s *Snapshot) ExplainUnread(err error) error {
+	missing := s.DeniedReads()
+	if _, explained := errors.AsType[*PermissionError](err); err == nil || explained || len(missing) == 0 {
 		return err
 	}
-	grants := GrantSteps(OnTopics(slices.Compact(topics), OpRead), s.Address)
-	return errors.Join(err, advice.ErrorWithSteps("An administrator can grant READ", grants))
+	grants := GrantSteps(missing, s.Address)
+	return errors.Join(err, advice.ErrorWithSteps("An administrator can grant that, unless a DENY rule forbids it", grants))
 }
 
 func newPermissionError(missing []Permission, address, problem string) *PermissionError {
 	if len(missing) > 0 {
-		problem += fmt.Sprintf(". You need %s, which an administrator can grant", DescribePermissions(missing))
+		problem += fmt.Sprintf(". You need %s, which an administrator can grant unless a DENY rule forbids it",
+			DescribePermissions(missing))
 	}
 	err := advice.ErrorWithSteps(problem, GrantSteps(missing, address))
 	return &PermissionError{error: errkind.Refused.Wrap(err), Missing: missing}

@@ -136,6 +136,8 @@ type Topic struct {
 	ID [16]byte
 	// Unreadable reports that the principal lacks READ on the topic.
 	Unreadable bool
+	// needsDescribeConfigs reports that the principal may not read the topic's settings.
+	needsDescribeConfigs bool
 	// MinISR is the effective min.insync.replicas.
 	MinISR Value[int32]
 	// OwnMinISR reports that the topic overrides the brokers' min.insync.replicas.

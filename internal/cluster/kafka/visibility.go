@@ -64,6 +64,14 @@ func (s *Snapshot) CheckAllVisible() error {
 	return s.checkVisible("This change needs to see all of them, even with --visible-topics-only")
 }
 
+// CheckRolesVisible returns a [PermissionError] if the principal may not read the observer list.
+func (s *Snapshot) CheckRolesVisible() error {
+	if !slices.Contains(s.Visibility.Missing, OnCluster(OpDescribeConfigs)[0]) {
+		return nil
+	}
+	return s.permissionError(s.Visibility.Missing, "the observers are unknown")
+}
+
 func (s *Snapshot) checkVisible(remedy string) error {
 	switch v := s.Visibility; {
 	case !v.Partial:
@@ -78,18 +86,27 @@ func (s *Snapshot) checkVisible(remedy string) error {
 type datedVisibility struct {
 	Visibility
 	readAt time.Time
+	topics []string
+}
+
+// isCurrent is false once a topic has vanished, because a new DENY rule looks like a deletion.
+func (d *datedVisibility) isCurrent(s *Snapshot) bool {
+	if d == nil || slices.ContainsFunc(d.topics, func(name string) bool { return s.Topic(name) == nil }) {
+		return false
+	}
+	return time.Since(d.readAt) < visibilityLifetime || s.HasSilentNode() // during an outage, a quick answer matters more
 }
 
 func (c *Client) visibility(ctx context.Context, s *Snapshot) (Visibility, error) {
-	// During an outage, a quick answer matters more.
-	last := c.lastVisibility.Load()
-	if last != nil && (time.Since(last.readAt) < visibilityLifetime || s.HasSilentNode()) {
+	names := lo.Map(s.Topics, func(t Topic, _ int) string { return t.Name })
+	if last := c.lastVisibility.Load(); last.isCurrent(s) {
+		c.lastVisibility.Store(&datedVisibility{Visibility: last.Visibility, readAt: last.readAt, topics: names})
 		return last.Visibility, nil
 	}
 	v, err := c.readVisibility(ctx, s)
 	v.Accepted = c.scope.VisibleOnly
 	if err == nil {
-		c.lastVisibility.Store(&datedVisibility{Visibility: v, readAt: time.Now()})
+		c.lastVisibility.Store(&datedVisibility{Visibility: v, readAt: time.Now(), topics: names})
 	}
 	return v, err
 }

@@ -9,6 +9,10 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/samber/lo"
 
 	"observer-patch/internal/textutil"
 )
@@ -46,14 +50,16 @@ func (a Assignment) String() string { return fmt.Sprintf("%s-%d", a.Topic, a.Par
 
 // ParseFile decodes and validates a JSON file. Unknown fields are errors, so that no misspelled constraint is ignored.
 func ParseFile(text []byte) (*File, error) {
-	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
-		return nil, fmt.Errorf("line %d: %w", textutil.LineAt(text, max(int(syntax.Offset)-1, 0)), syntax)
+	if err := checkSyntax(text); err != nil {
+		return nil, err
 	}
 
 	var f File
 	written := struct {
 		*File
 		Partitions []json.RawMessage `json:"partitions"`
+		Replicas   []json.RawMessage `json:"replicas"`
+		Observers  []json.RawMessage `json:"observers"`
 	}{File: &f}
 	if err := decodeStrictly(text, &written); err != nil {
 		if offset, found := locate(text, err); found {
@@ -62,22 +68,51 @@ func ParseFile(text []byte) (*File, error) {
 		return nil, errors.New(describe(err))
 	}
 
+	var err, observersErr error
 	switch {
-	case len(written.Partitions) > 0 && len(f.Replicas)+len(f.Observers) > 0:
+	case len(written.Partitions) > 0 && len(written.Replicas)+len(written.Observers) > 0:
 		return nil, errors.New(`"partitions" and placement constraints belong in different files`)
 	case len(written.Partitions) > 0:
-		return &f, f.addAssignments(text, written.Partitions)
-	case len(f.Replicas) == 0:
-		return nil, errors.New(
-			`expected "partitions" (as for kafka-reassign-partitions) or "replicas" (placement constraints)`)
+		f.Partitions, err = parseEach(text, written.Partitions, newAssignmentParser())
+	case len(written.Replicas) > 0:
+		f.Replicas, err = parseEach(text, written.Replicas, parseConstraint)
+		f.Observers, observersErr = parseEach(text, written.Observers, parseConstraint)
+	default:
+		err = errors.New(`expected "partitions" (as for kafka-reassign-partitions) or "replicas" (placement constraints)`)
+	}
+	return &f, cmp.Or(err, observersErr)
+}
+
+// checkSyntax also refuses a repeated key, of which the decoder would silently use the last.
+func checkSyntax(text []byte) error {
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage))); ok {
+		at := max(int(syntax.Offset)-1, 0)
+		if r, _ := utf8.DecodeRune(text[at:]); r > unicode.MaxASCII && r != utf8.RuneError {
+			return fmt.Errorf("line %d: unexpected %q; use plain quotes and spaces", textutil.LineAt(text, at), r)
+		}
+		return fmt.Errorf("line %d: %w", textutil.LineAt(text, at), syntax)
 	}
 
-	for _, c := range slices.Concat(f.Replicas, f.Observers) {
-		if c.Count < 1 {
-			return nil, fmt.Errorf(`each constraint needs a "count" of 1 or more, but one has none, or count %d`, c.Count)
+	var open [][]string // the keys of each object that has not ended
+	for decoder := json.NewDecoder(bytes.NewReader(text)); ; {
+		token, err := decoder.Token()
+		if err != nil {
+			return nil // the end of the text, which is valid
+		}
+		at := int(decoder.InputOffset())
+		switch name, isString := token.(string); {
+		case token == json.Delim('{'):
+			open = append(open, nil)
+		case token == json.Delim('}'):
+			open = open[:len(open)-1]
+		case isString && bytes.HasPrefix(bytes.TrimLeft(text[at:], " \t\r\n"), []byte(":")) && knownField.MatchString(name):
+			keys := &open[len(open)-1]
+			if slices.Contains(*keys, strings.ToLower(name)) {
+				return fmt.Errorf("line %d: %q is repeated; merge the two", textutil.LineAt(text, at), name)
+			}
+			*keys = append(*keys, strings.ToLower(name))
 		}
 	}
-	return &f, nil
 }
 
 func decodeStrictly(text []byte, into any) error {
@@ -114,25 +149,48 @@ func describe(err error) string {
 	return strings.TrimPrefix(err.Error(), "json: ")
 }
 
-// addAssignments parses the entries of "partitions", which are parts of text.
-func (f *File) addAssignments(text []byte, entries []json.RawMessage) error {
-	seen := map[string]bool{}
+// parseEach parses the entries of a list, which are parts of text.
+func parseEach[T any](text []byte, entries []json.RawMessage, parse func([]byte) (T, error)) (all []T, err error) {
 	end := 0
 	for _, entry := range entries {
 		start := end + bytes.Index(text[end:], entry)
 		end = start + len(entry)
 
+		parsed, err := parse(entry)
+		if err != nil {
+			return nil, fmt.Errorf("line %d: %s", textutil.LineAt(text, start), describe(err))
+		}
+		all = append(all, parsed)
+	}
+	return all, nil
+}
+
+func parseConstraint(entry []byte) (c Constraint, err error) {
+	var written struct{ Constraints map[string]any }
+	if err := cmp.Or(decodeStrictly(entry, &c), json.Unmarshal(entry, &written)); err != nil {
+		return c, err
+	}
+
+	switch {
+	case c.Count < 1:
+		return c, fmt.Errorf(`each constraint needs a "count" of 1 or more, but this has none, or count %d`, c.Count)
+	case len(written.Constraints) > 0 && c.Constraints.Rack == "":
+		return c, errors.New(`"rack" is empty; name a rack, or remove "constraints" to allow any`)
+	}
+	return c, nil
+}
+
+// newAssignmentParser returns a parser that also refuses a partition that it has seen before.
+func newAssignmentParser() func([]byte) (Assignment, error) {
+	seen := map[string]bool{}
+	return func(entry []byte) (Assignment, error) {
 		a, err := parseAssignment(entry)
 		if err == nil && seen[a.String()] {
 			err = fmt.Errorf("%s is listed twice", a)
 		}
-		if err != nil {
-			return fmt.Errorf("line %d: %s", textutil.LineAt(text, start), describe(err))
-		}
 		seen[a.String()] = true
-		f.Partitions = append(f.Partitions, a)
+		return a, err
 	}
-	return nil
 }
 
 func parseAssignment(entry []byte) (a Assignment, err error) {
@@ -141,6 +199,7 @@ func parseAssignment(entry []byte) (a Assignment, err error) {
 		*Assignment
 		Partition *int32   `json:"partition"`
 		Replicas  []*int32 `json:"replicas"`
+		Observers []*int32 `json:"observers"`
 	}{Assignment: &a}
 	if err := decodeStrictly(entry, &written); err != nil {
 		return a, err
@@ -150,11 +209,12 @@ func parseAssignment(entry []byte) (a Assignment, err error) {
 	}
 
 	a.Partition = *written.Partition
-	for _, id := range written.Replicas {
-		if id == nil {
-			return a, fmt.Errorf(`%s: "replicas" contains null`, a)
-		}
-		a.Replicas = append(a.Replicas, *id)
+	if slices.Contains(slices.Concat(written.Replicas, written.Observers), nil) {
+		return a, fmt.Errorf("%s: a list of brokers contains null", a)
+	}
+	a.Replicas = lo.FromSlicePtr(written.Replicas)
+	if written.Observers != nil {
+		a.Observers = lo.FromSlicePtr(written.Observers)
 	}
 
 	sorted := slices.Sorted(slices.Values(a.Replicas))

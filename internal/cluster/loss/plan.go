@@ -127,18 +127,26 @@ func IsUnfinished(s *kafka.Snapshot) bool {
 }
 
 // ReadDetails fills in the directories, and the preview of the rewinds. It omits whatever cannot be read, because the
-// runner reports missing permissions.
-func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) {
+// runner reports missing permissions. A DENY rule for some groups would escape the runner, and is an error.
+func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) error {
 	disks := client.Disks(ctx, plan.s)
 	for i, r := range plan.Replicas {
 		if dir, found := disks[r.Broker].Dirs[r.PartitionID]; found {
 			plan.Replicas[i].Directory = path.Join(dir, r.String())
 		}
 	}
-	if plan.Deletes() {
-		groups, _ := plan.repair(client, plan.s).Plan(ctx, nil)
-		plan.Rewinds = group.Rewinds(groups)
+	if !plan.Deletes() {
+		return nil
 	}
+
+	groups, _ := plan.repair(client, plan.s).Plan(ctx, nil)
+	plan.Rewinds = group.Rewinds(groups)
+	all := kafka.ToReadGroups(kafka.Wildcard)
+	missing, err := client.MissingPermissions(ctx, append(kafka.ToReadGroups(client.ListGroups(ctx, plan.s)...), all...))
+	if err != nil || len(missing) == 0 || slices.Contains(missing, all[0]) {
+		return err
+	}
+	return client.RefuseWithout(all) // the principal must not see their names
 }
 
 // repair moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit

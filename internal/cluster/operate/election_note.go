@@ -47,6 +47,9 @@ type Election struct {
 
 	// Packed is set only in the stored form of a large note; see [Election.Pack].
 	Packed *PackedTopics `json:"packed,omitempty"`
+
+	// hasUnseen is set if the note has a topic that the snapshot lacks.
+	hasUnseen bool
 }
 
 // Order is the order of a partition's replicas.
@@ -120,8 +123,20 @@ func LoadElection(s *kafka.Snapshot) (*Election, error) {
 	e.Orders = slices.DeleteFunc(e.Orders, func(o Order) bool { return isNew(o.Topic) })
 	e.MinISR = slices.DeleteFunc(e.MinISR, func(m MinISR) bool { return isNew(m.Topic) })
 	e.Ends = slices.DeleteFunc(e.Ends, func(end LogEnd) bool { return isNew(end.Topic) })
+	isUnseen := func(topic string) bool { return s.Topic(topic) == nil }
+	e.hasUnseen = slices.ContainsFunc(e.Orders, func(o Order) bool { return isUnseen(o.Topic) }) ||
+		slices.ContainsFunc(e.MinISR, func(m MinISR) bool { return isUnseen(m.Topic) }) ||
+		slices.ContainsFunc(e.Ends, func(end LogEnd) bool { return isUnseen(end.Topic) })
 	e.unpack(s)
 	return e, nil
+}
+
+// CheckVisible refuses to change a note with topics that may be hidden, and would be taken for deleted. e may be nil.
+func (e *Election) CheckVisible(s *kafka.Snapshot) error {
+	if e == nil || !e.hasUnseen {
+		return nil
+	}
+	return s.CheckAllVisible()
 }
 
 // IsFinished reports whether no group or transaction is left to repair.

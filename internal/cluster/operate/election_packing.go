@@ -139,6 +139,7 @@ func (e *Election) unpack(s *kafka.Snapshot) {
 		next += len(partitions)
 		t := topics[p.IDs[i*idPrefix:][:idPrefix]]
 		if t == nil {
+			e.hasUnseen = true
 			continue
 		}
 

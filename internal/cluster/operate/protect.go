@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -35,6 +36,9 @@ func (sel TopicSelection) resolve(s *kafka.Snapshot) ([]*kafka.Topic, error) {
 		if slices.Contains(sel.Named, t.Name) || isAmongAll {
 			topics = append(topics, &s.Topics[i])
 		}
+	}
+	if len(sel.Named) > 0 {
+		return topics, cmp.Or(checkRead(s), s.CheckVisible())
 	}
 	return topics, CheckComplete(s)
 }

@@ -259,12 +259,14 @@ func PlanCancel(s *kafka.Snapshot) (Reassignment, error) {
 	return r, CheckComplete(s)
 }
 
-// CheckComplete returns an error if part of the snapshot could not be read.
-func CheckComplete(s *kafka.Snapshot) error {
+// CheckComplete returns an error if part of the snapshot could not be read, or if topics may be hidden.
+func CheckComplete(s *kafka.Snapshot) error { return cmp.Or(checkRead(s), s.CheckAllVisible()) }
+
+func checkRead(s *kafka.Snapshot) error {
 	if len(s.Missing) > 0 {
 		return fmt.Errorf("the change depends on information that cannot be read: %s", strings.Join(s.Missing, "; "))
 	}
-	return s.CheckAllVisible()
+	return nil
 }
 
 // PausedWrites returns the names of the writable partitions that will reject writes during their move. Kafka caps

@@ -1,6 +1,8 @@
 package status
 
 import (
+	"slices"
+
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/textutil"
 )
@@ -16,12 +18,15 @@ const (
 // checkPermissionMissing ignores the ACLs on all topics if the operator has chosen the visible ones, and those suffice.
 func checkPermissionMissing(f *facts) *Finding {
 	s := f.snapshot
-	missing := s.Visibility.Missing
-	if len(missing) == 0 || s.Visibility.Accepted && len(s.Missing) == 0 {
+	missing := s.DeniedReads()
+	if !s.Visibility.Accepted || len(s.Missing) > 0 {
+		missing = slices.Concat(s.Visibility.Missing, missing)
+	}
+	if len(missing) == 0 {
 		return nil
 	}
 	finding := &Finding{Advice: kafka.GrantSteps(missing, s.Address)}
-	return finding.explain("This principal lacks %s.", kafka.DescribePermissions(missing))
+	return finding.explain("This principal lacks %s. A DENY rule overrides any grant.", kafka.DescribePermissions(missing))
 }
 
 func checkTopicsHidden(f *facts) *Finding {

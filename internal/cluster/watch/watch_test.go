@@ -350,6 +350,13 @@ var rules = map[string]func(f *fixture){
 		f.scan(0, off)
 		require.Contains(f, f.metrics(), "missing_permissions 0")
 	},
+	"a topic that becomes hidden shows in the next scan": func(f *fixture) {
+		f.CreateTopic("cards", 1, []int32{1, 2, 3, 4})
+		f.scan(0, off)
+		f.Deny(fakekafka.Denial(kafka.OnTopics([]string{"cards"}, kafka.OpDescribe)[0]))
+		f.scan(0, off)
+		require.Contains(f, f.metrics(), `verdict{verdict="unknown"} 1`)
+	},
 	"hidden topics do not prevent a promotion, but its end": func(f *fixture) {
 		f.Deny(fakekafka.Denial(kafka.OnTopics([]string{"cards"}, kafka.OpDescribe)[0]))
 		f.failOver()

@@ -460,7 +460,7 @@ func (e *executor) checkElections(ctx context.Context, took time.Duration) (Done
 
 	done := countWritable(s, e.plan)
 	done.Took = took
-	done.AtRisk = store.ApplicationsAtRisk(s, lo.Keys(e.State.TruncationOffsets), recovery.ListGroups(ctx, e.Client, s))
+	done.AtRisk = store.ApplicationsAtRisk(s, lo.Keys(e.State.TruncationOffsets), e.Client.ListGroups(ctx, s))
 	e.result.ApplicationsAtRisk = done.AtRisk
 	e.Operator.Notify(done)
 

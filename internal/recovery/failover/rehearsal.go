@@ -140,7 +140,7 @@ func Rehearse(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o Re
 
 	electable, _ := r.leaderless()
 	topics := lo.Uniq(lo.Map(electable, func(p health.Partition, _ int) string { return p.Topic.Name }))
-	r.ApplicationsAtRisk = store.ApplicationsAtRisk(s, topics, recovery.ListGroups(ctx, client, s))
+	r.ApplicationsAtRisk = store.ApplicationsAtRisk(s, topics, client.ListGroups(ctx, s))
 
 	r.Tuning = slices.Concat(health.BufferWarnings(s), timeoutWarnings(s), health.BrokerClockWarnings(s))
 	r.Ready = len(r.Blockers()) == 0

@@ -195,6 +195,7 @@ func (o operator) checkChanges(p principal) {
 	o.runAs(p, p.withFullView(), "accept-loss --yes") // no replica has stopped
 	if len(p.hidden) == 1 {
 		o.runAs(p, exit.Done, "policy on --dry-run --visible-topics-only")
+		o.runAs(p, exit.Done, "protect orders --dry-run --visible-topics-only")
 		o.runAs(p, exit.Refused, "drain 4 --yes --visible-topics-only")
 	}
 }

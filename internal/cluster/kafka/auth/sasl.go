@@ -67,6 +67,7 @@ func loginOptions(p Properties, mechanism string) (Properties, error) {
 	switch system := systemProperties(); {
 	case p.has(source):
 		modules[0], err = javaconf.ParseJAAS(p.Get(source))
+		err = cmp.Or(javaconf.CheckPlain(p.Get(source)), err)
 	case system.has(fileKey):
 		source = strings.TrimPrefix(strings.TrimPrefix(system.Get(fileKey), "="), "file:")
 		modules, err = readJAASFile(source)
@@ -100,7 +101,7 @@ func readJAASFile(path string) ([]javaconf.LoginModule, error) {
 	}
 
 	sections, err := javaconf.ParseJAASFile(string(text))
-	if err != nil {
+	if err := cmp.Or(javaconf.CheckPlain(string(text)), err); err != nil {
 		return nil, err
 	}
 

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"observer-patch/internal/textutil"
 )
 
 // LoginModule is an entry of a JAAS configuration, without its control flag.
@@ -16,6 +18,18 @@ type LoginModule struct {
 }
 
 var errJAAS = errors.New(`expected MODULE required name="value" ... ; (quote every value, and end with a semicolon)`)
+
+// CheckPlain refuses a word that begins with a character from a word processor. Java would take it for a letter, and
+// send typographic quotes as a part of the password.
+func CheckPlain(text string) error {
+	for _, t := range tokenize(fileSyntax, text) {
+		if t.isWord && strings.IndexAny(t.text, "“”„‘’\u00a0") == 0 {
+			return fmt.Errorf("line %d: retype the typographic quote or no-break space as a plain one",
+				textutil.LineAt([]byte(text), t.offset))
+		}
+	}
+	return nil
+}
 
 // ParseJAAS parses the value of sasl.jaas.config, as org.apache.kafka.common.security.JaasConfig does.
 func ParseJAAS(text string) (LoginModule, error) {
@@ -30,24 +44,31 @@ func ParseJAAS(text string) (LoginModule, error) {
 // ParseJAASFile parses a JAAS file (see javax.security.auth.login.Configuration), and returns the modules of each
 // section. It does not expand ${...} references.
 func ParseJAASFile(text string) (map[string][]LoginModule, error) {
+	all := tokenize(fileSyntax, text)
+	s := all
+	// fail reports the last token that was consumed.
+	fail := func(err error) (map[string][]LoginModule, error) {
+		return nil, fmt.Errorf("line %d: %w", textutil.LineAt([]byte(text), all[len(all)-len(s)-1].offset), err)
+	}
+
 	sections := map[string][]LoginModule{}
 	errSection := errors.New("expected sections such as KafkaClient { ... }; with unique names")
-	for s := tokenize(fileSyntax, text); len(s) > 0; {
+	for len(s) > 0 {
 		name := s.next()
 		if !name.isString || sections[name.text] != nil || !s.accept("{") {
-			return nil, errSection
+			return fail(errSection)
 		}
 
 		for !s.accept("}") {
 			module, ok := s.module()
 			if !ok {
-				return nil, errJAAS
+				return fail(errJAAS)
 			}
 			sections[name.text] = append(sections[name.text], module)
 		}
 
 		if !s.accept(";") {
-			return nil, errSection
+			return fail(errSection)
 		}
 	}
 	return sections, nil
@@ -71,12 +92,15 @@ func tokenSyntax(wordChars string) *regexp.Regexp {
 type token struct {
 	text     string
 	isString bool // a word or a quoted string
+	isWord   bool
+	offset   int
 }
 
 type tokens []token
 
 func tokenize(syntax *regexp.Regexp, text string) tokens {
 	var s tokens
+	offset := 0
 	for _, match := range syntax.FindAllStringSubmatch(text, -1) {
 		ignored := match[1]
 		symbol := match[2]
@@ -85,8 +109,11 @@ func tokenize(syntax *regexp.Regexp, text string) tokens {
 			s = append(s, token{
 				text:     symbol + jaasEscape.ReplaceAllStringFunc(value, unescapeJAAS),
 				isString: symbol == "",
+				isWord:   match[3] != "",
+				offset:   offset,
 			})
 		}
+		offset += len(match[0])
 	}
 	return s
 }
@@ -112,7 +139,7 @@ func (s *tokens) next() (t token) {
 
 // accept consumes the next token if it is the given punctuation.
 func (s *tokens) accept(symbol string) bool {
-	found := len(*s) > 0 && (*s)[0] == token{text: symbol}
+	found := len(*s) > 0 && !(*s)[0].isString && (*s)[0].text == symbol
 	if found {
 		s.next()
 	}

@@ -77,3 +77,14 @@ func TestParseJAASFile(t *testing.T) {
 		})
 	}
 }
+
+func TestJAASErrorsHaveTheirLine(t *testing.T) {
+	_, err := javaconf.ParseJAASFile("KafkaClient {\n  M required\n  password;\n};")
+	assert.ErrorContains(t, err, "line 3: expected MODULE")
+	_, err = javaconf.ParseJAASFile("KafkaClient {\n  M required;\n}")
+	assert.ErrorContains(t, err, "line 3: expected sections")
+
+	assert.ErrorContains(t, javaconf.CheckPlain("A {\n  M required\n  password=“secret”;\n};"), "line 3: retype")
+	assert.ErrorContains(t, javaconf.CheckPlain("A {\n\u00a0M required;\n};"), "line 2: retype")
+	assert.NoError(t, javaconf.CheckPlain(`M required password="“secret”";`))
+}

@@ -14,6 +14,8 @@ import (
 // properties file is joined into one line.
 var pemBlock = regexp.MustCompile(`-+BEGIN([^-]*)-+(?:\s*[\w-]+:.*\n)*([a-zA-Z0-9/+=\s]*)-+END`)
 
+var pemStart = regexp.MustCompile(`[-–—]BEGIN\b`)
+
 // decodePEM returns the blocks whose label contains label. It fails if there is none.
 func decodePEM(text, label string) ([]pem.Block, error) {
 	var blocks []pem.Block
@@ -34,6 +36,9 @@ func decodePEM(text, label string) ([]pem.Block, error) {
 		blocks = append(blocks, pem.Block{Type: kind, Bytes: der})
 	}
 
+	if begun := len(pemStart.FindAllString(text, -1)); begun > len(pemBlock.FindAllString(text, -1)) {
+		return nil, errors.New("a PEM block is cut off, or has typographic dashes or spaces; copy the file again")
+	}
 	if len(blocks) == 0 {
 		return nil, fmt.Errorf("no PEM block of type %s", label)
 	}
