@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/loss"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -43,14 +44,15 @@ func NewAcceptLoss(env *cmdutil.Env) *cobra.Command {
 stopped replica, which offsets it will delete and which directory has them. To restore those records instead, follow
 'observerctl status'.
 
-After you confirm, it rewinds the stopped groups that may have read the records, and lets the replicas follow their
-leaders. No broker restarts. The decision covers only these replicas under their present leaders.
+After you confirm, it ends the transactions whose markers are lost, rewinds the stopped groups that may have read the
+records, and lets the replicas follow their leaders. No broker restarts.
+The decision covers only these replicas under their present leaders.
 
-It exits with 1 if a replica stays stopped, if it could not rewind a group, or if writes still fail. If it is
+It exits with 1 if a replica stays stopped, if a group or a transaction is left, or if writes still fail. If it is
 interrupted, run it again. With the full profile, use 'observerctl salvage'.
 
 Requires ALTER_CONFIGS on the cluster, READ on the topics and on all groups, and the
-ACLs of 'observerctl status'.`,
+ACLs of 'observerctl status'. If a transaction hangs, it requires the ACLs of 'observerctl elect'.`,
 		Example: `  observerctl accept-loss --dry-run
   observerctl accept-loss orders:0 payments`,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -112,7 +114,7 @@ func reportNothingToAccept(env *cmdutil.Env, s *kafka.Snapshot) error {
 
 func (o *acceptLossOptions) printPlan(env *cmdutil.Env, plan *loss.Plan) error {
 	if len(o.outcome.Replicas) == 0 {
-		return nil
+		return printEnded(env, plan.Hanging, "to be")
 	}
 	header := table.Row{"partition", "broker", "deletes offsets", "directory"}
 	err := cmdutil.PrintRows(env, true, o.outcome.Replicas, header, func(r loss.Replica) table.Row {
@@ -127,11 +129,13 @@ func (o *acceptLossOptions) printPlan(env *cmdutil.Env, plan *loss.Plan) error {
 		}
 		return table.Row{r.PartitionID, r.Broker, deletes, textutil.Sanitize(r.Directory)}
 	})
-	return cmp.Or(err, printRewinds(env, plan.Rewinds, "to be rewound"))
+	return cmp.Or(err, printRewinds(env, plan.Rewinds, "to be rewound"), printEnded(env, plan.Hanging, "to be"))
 }
 
 func (o *acceptLossOptions) printResult(env *cmdutil.Env, plan *loss.Plan) error {
 	needsAttention, err := o.printGroups(env)
+	err = cmp.Or(err, o.printTransactions(env))
+	needsAttention = needsAttention || len(o.outcome.Hanging)+len(o.outcome.Unfenced) > 0
 	if len(plan.Replicas) > 0 {
 		fmt.Fprintf(env.Out, "%s resumed\n", textutil.Count(len(plan.Replicas), "replica"))
 	}
@@ -148,6 +152,20 @@ func (o *acceptLossOptions) printResult(env *cmdutil.Env, plan *loss.Plan) error
 	if needsAttention {
 		return cmp.Or(err, cli.ErrReported)
 	}
+	return err
+}
+
+func (o *acceptLossOptions) printTransactions(env *cmdutil.Env) error {
+	r := &o.outcome.Result
+	err := printEnded(env, r.Ended, "result")
+	report := func(format string, names []string) {
+		if len(names) > 0 {
+			fmt.Fprintf(env.Out, format+"\n", textutil.Sanitize(textutil.JoinAnd(names)))
+		}
+	}
+	report(fencedText, r.Fenced)
+	report("These producers could not be fenced, so restart them: %s.", r.Unfenced)
+	report(hangingText, lo.UniqMap(r.Hanging, func(t txn.Transaction, _ int) string { return t.String() }))
 	return err
 }
 

@@ -233,3 +233,32 @@ func compactTheObserversLastEpoch(c *ctltest.Incident) {
 	c.SetTopicConfig("orders", "cleanup.policy", "delete")
 	c.Start(4)
 }
+
+func TestAcceptLossEndsATransactionWhoseMarkerIsLost(t *testing.T) {
+	// With one lossy broker, the partition rejects the marker until the others have resumed.
+	for _, lossy := range [][]int32{{1, 2, 3}, {1}} {
+		onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+			c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+			spec := fakekafka.ProducerSpec{TransactionalID: "transfers"}
+			producer := c.NewProducer(spec)
+			require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "aborted"}))
+			require.NoError(c.T, producer.Abort())
+			c.Write("orders", 1)
+			c.Kill(3, 2, 1)
+			for _, broker := range lossy {
+				c.Truncate("orders", 0, broker, 6)
+			}
+			c.Start(1)
+			c.Start(2, 3)
+
+			outcome := runAcceptLoss(c, exit.Done, "")
+
+			require.Len(c.T, outcome.Ended, 1)
+			producer = c.NewProducer(spec)
+			require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "committed"}))
+			require.NoError(c.T, producer.Commit())
+			require.NotContains(c.T, visible(c, "orders", 0), "aborted")
+			require.Contains(c.T, visible(c, "orders", 0), "committed")
+		})
+	}
+}

@@ -70,18 +70,31 @@ func (o *electOptions) printGroups(env *cmdutil.Env) error {
 	return err
 }
 
-func (o *electOptions) printTransactions(env *cmdutil.Env) (err error) {
-	r := o.outcome.Result
-	if len(r.Ended) > 0 {
-		header := table.Row{"transaction in", "first offset", "transactional ID", "result"}
-		err = cmdutil.PrintRows(env, true, r.Ended, header, func(t txn.Open) table.Row {
-			result := string(t.Outcome)
-			if t.Outcome != txn.Committed && t.Outcome != txn.Aborted {
-				result = "aborted, but may be committed in other partitions"
-			}
-			return table.Row{t.PartitionID, t.FirstOffset, textutil.Sanitize(cmp.Or(t.TransactionalID, "unknown")), result}
-		})
+// printEnded lists hanging transactions with their markers.
+func printEnded(env *cmdutil.Env, ended []txn.Open, column string) error {
+	if len(ended) == 0 {
+		return nil
 	}
+	header := table.Row{"transaction in", "first offset", "transactional ID", column}
+	return cmdutil.PrintRows(env, true, ended, header, func(t txn.Open) table.Row {
+		result := string(t.Outcome)
+		if t.Outcome != txn.Committed && t.Outcome != txn.Aborted {
+			result = "aborted, but may be committed in other partitions"
+		}
+		return table.Row{t.PartitionID, t.FirstOffset, textutil.Sanitize(cmp.Or(t.TransactionalID, "unknown")), result}
+	})
+}
+
+// The reports of elect and accept-loss on transactions.
+const (
+	fencedText  = "These producers were fenced, and must restart: %s."
+	hangingText = "Transactions still hang in %s, and block read_committed consumers. Run the command again " +
+		"once those partitions accept writes."
+)
+
+func (o *electOptions) printTransactions(env *cmdutil.Env) error {
+	r := o.outcome.Result
+	err := printEnded(env, r.Ended, "result")
 
 	offsets := func(p txn.Published, _ int) string {
 		return fmt.Sprintf("%s (producer %d, offsets %d to %d)", p.PartitionID, p.ProducerID, p.FirstOffset, p.MarkerOffset)
@@ -92,10 +105,9 @@ func (o *electOptions) printTransactions(env *cmdutil.Env) (err error) {
 		"command again for that topic and for them.")
 	o.printNames(env, r.Stuck, "These producers need another transactional.id, because the coordinator has lost their "+
 		"epochs: %s.")
-	o.printNames(env, r.Fenced, "These producers were fenced, and must restart: %s.")
+	o.printNames(env, r.Fenced, fencedText)
 	o.printNames(env, r.Unfenced, "These producers are not fenced yet: %s. Keep them stopped, and run the command again.")
-	o.printNames(env, hanging, "Transactions still hang in %s, and block read_committed consumers. Run the command again "+
-		"once those partitions accept writes.")
+	o.printNames(env, hanging, hangingText)
 	o.printNames(env, lo.Map(r.Published, offsets), "A later commit has made records visible that are not known to be "+
 		"committed: %s. Tell the owners of these topics.")
 	o.printNames(env, lo.Map(r.Mistaken, offsets), "Running producers have committed before they were fenced: %s. If the "+

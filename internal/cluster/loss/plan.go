@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -42,8 +43,11 @@ type Plan struct {
 	Replicas, Blocked []Replica
 	// Rewinds is a preview, because the groups can commit until the plan runs.
 	Rewinds []group.Rewind
+	// Hanging lists the transactions whose markers are lost, and that the run ends.
+	Hanging []txn.Open
 
-	s *kafka.Snapshot
+	s                *kafka.Snapshot
+	endsTransactions bool
 }
 
 // NewPlan plans to give up the lost records of the selected partitions. The snapshot must come from
@@ -126,7 +130,7 @@ func IsUnfinished(s *kafka.Snapshot) bool {
 	return len(s.Observers.NoteConfigs(kafka.AcceptedNote)) > 0
 }
 
-// ReadDetails fills in the directories, and the preview of the rewinds. It omits whatever cannot be read, because the
+// ReadDetails fills in the directories, and the previews. It omits whatever cannot be read, because the
 // runner reports missing permissions. A DENY rule for some groups would escape the runner, and is an error.
 func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) error {
 	disks := client.Disks(ctx, plan.s)
@@ -135,6 +139,7 @@ func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) error {
 			plan.Replicas[i].Directory = path.Join(dir, r.String())
 		}
 	}
+	plan.previewTransactions(ctx, client)
 	if !plan.Deletes() {
 		return nil
 	}
@@ -149,15 +154,20 @@ func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) error {
 	return client.RefuseWithout(all) // the principal must not see their names
 }
 
-// repair moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit
-// has a later leader epoch than these records.
-func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot) group.Repair {
+func (plan *Plan) ends() operate.LogEnds {
 	ends := operate.LogEnds{}
 	for _, r := range plan.Replicas {
 		if r.From < r.Until {
 			ends[r.PartitionID] = append(ends[r.PartitionID], operate.LogEnd{Offset: r.From, Epoch: r.lastEpoch})
 		}
 	}
+	return ends
+}
+
+// repair moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit
+// has a later leader epoch than these records.
+func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot) group.Repair {
+	ends := plan.ends()
 	return group.Repair{
 		Coordinators: group.NewCoordinators(client, s),
 		To:           ends.FirstLost,

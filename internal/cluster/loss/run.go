@@ -12,13 +12,14 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
+	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/textutil"
 )
 
 // approvalsAtOnce keeps the stored decisions well below ZooKeeper's limit of one megabyte.
 const approvalsAtOnce = 5000
 
-// Result is what a run has done to the groups, and what it has found afterwards.
+// Result is what a run has done to the groups and transactions, and what it has found afterwards.
 type Result struct {
 	Rewinds []group.Rewind `json:"rewinds,omitempty"`
 	// Failed lists the groups that could not be examined or rewound.
@@ -27,12 +28,22 @@ type Result struct {
 	Unchecked []kafka.PartitionID `json:"unchecked,omitempty"`
 	// Failing counts the plan's partitions that still reject writes.
 	Failing int `json:"failing"`
+
+	// Ended lists the transactions whose markers the run has written, and Hanging those that it could not end.
+	Ended   []txn.Open        `json:"endedTransactions,omitempty"`
+	Hanging []txn.Transaction `json:"hangingTransactions,omitempty"`
+	// Fenced and Unfenced list the transactional IDs whose last outcome is in doubt.
+	Fenced   []string `json:"fencedProducers,omitempty"`
+	Unfenced []string `json:"unfencedProducers,omitempty"`
+
+	examined []txn.Open
 }
 
 // Steps returns the plan for an [operate.Runner]. Its steps fill in result.
 //
 // Only the stopped replicas know which offsets are deleted, so the groups are rewound before those replicas resume.
 // A repeated run could not do it afterwards. The replicas of the coordinators come first, as a rewind is a write.
+// Transactions are ended before the rewind, because a marker can commit offsets, and again once all writes work.
 func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	steps := &operate.Plan{Question: "Let these replicas follow their leaders?", Needs: operate.NeedsToConfigure(nil)}
 	coordinators, others := lo.FilterReject(plan.Replicas, func(r Replica, _ int) bool {
@@ -45,6 +56,14 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	if len(coordinators) > 0 {
 		steps.Add("resume the replicas of the coordinators", func(ctx context.Context) error {
 			return resume(ctx, client, coordinators)
+		})
+	}
+	if plan.endsTransactions {
+		steps.Needs = slices.Concat(steps.Needs, kafka.ToEndTransactions(plan.s),
+			kafka.OnTopics([]string{txn.StateTopic}, kafka.OpRead))
+		steps.Add("end the hanging transactions", func(ctx context.Context) error {
+			_, err := plan.endTransactions(ctx, client, result)
+			return err
 		})
 	}
 	if plan.Deletes() {
@@ -75,10 +94,20 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	if len(others) > 0 {
 		steps.Add("resume the replicas", func(ctx context.Context) error { return resume(ctx, client, others) })
 	}
-	steps.Add("remove the decisions", func(ctx context.Context) error { return store(ctx, client, nil) })
 	steps.Add("wait for the ISRs", func(ctx context.Context) (err error) {
 		_, result.Failing, err = safety.AwaitWrites(ctx, client, partitionsOf(plan.Replicas))
 		return err
+	})
+	if plan.endsTransactions {
+		steps.Add("fence their producers", func(ctx context.Context) error {
+			return plan.finishTransactions(ctx, client, result)
+		})
+	}
+	steps.Add("remove the decisions", func(ctx context.Context) error {
+		if len(result.Hanging) > 0 {
+			return nil // they make the next run search for the transactions
+		}
+		return store(ctx, client, nil)
 	})
 	return steps
 }
