@@ -39,7 +39,10 @@ func StockDistribution(
 	for _, a := range artifacts {
 		d.Stock = append(d.Stock, a.Path)
 	}
-	locked := client.Lock.Releases[target.Release.String()]
+	locked, err := client.Pins(ctx, target.Release)
+	if err != nil {
+		return Distribution{}, err
+	}
 	d.JDK, err = toolchain.FindJDK(toolchain.JDKRequirement{
 		Oldest:     locked.Javac,
 		Scalac:     locked.Scalac[target.Scala],
