@@ -40,8 +40,19 @@ func run(ctx context.Context, dir string, line func(string), args ...string) err
 	if err != nil {
 		return err
 	}
-	if err := compileExtension(ctx, mvn, dir); err != nil {
+	home, err := findHomes(ctx, mvn)
+	if err != nil {
 		return err
+	}
+	if err := compileExtension(ctx, home, dir); err != nil {
+		return err
+	}
+	safeHome, err := withoutExtensions(home.user, ".m2", filepath.Join(dir, "home"))
+	if err != nil {
+		return err
+	}
+	if safeHome != home.user { // this variable overrides all other options of the JVM
+		mvn.Env = append(mvn.Env, fmt.Sprintf(`_JAVA_OPTIONS=%s "-Duser.home=%s"`, os.Getenv("_JAVA_OPTIONS"), safeHome))
 	}
 
 	unlock, err := lockRepository(ctx)
@@ -93,9 +104,10 @@ func command(dir string) (toolchain.Command, error) {
 
 // environment returns the environment for mvn. The user's JVM options take precedence over the options added here.
 func environment(scratch string) []string {
-	// Unlike MAVEN_OPTS, JAVA_TOOL_OPTIONS can quote a path with spaces, and survives a typical mavenrc file. The two
-	// timeouts are for the HTTP clients of Maven 3.9 and of earlier versions.
-	options := fmt.Sprintf(`"-Duser.home=%s" -Daether.connector.requestTimeout=%d -Dmaven.wagon.rto=%[2]d`,
+	// Unlike MAVEN_OPTS, JAVA_TOOL_OPTIONS can quote a path with spaces, and survives a typical mavenrc file. The
+	// timeouts are for the HTTP clients of Maven 3.10, of 3.9 and of earlier versions.
+	options := fmt.Sprintf(`"-Duser.home=%s" -Daether.transport.http.requestTimeout=%d `+
+		`-Daether.connector.requestTimeout=%[2]d -Dmaven.wagon.rto=%[2]d`,
 		cmp.Or(userHome(), scratch), silenceLimit.Milliseconds())
 
 	// Docker creates .m2 as root in order to mount a settings.xml into it. The downloads are cached elsewhere anyway.

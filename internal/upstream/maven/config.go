@@ -63,9 +63,11 @@ func userOption(names ...string) string {
 	return ""
 }
 
-// safeBaseDir returns the directory to pass to mvn as MAVEN_BASEDIR. If the user has a .mvn/extensions.xml, Maven would
-// download the extensions in that file and run them unverified. To prevent this, safeBaseDir then creates a directory
-// in scratch that links to all of the user's files except extensions.xml.
+// extensionsFile lists extensions that Maven would download, and run unverified. It reads one in .mvn and, from Maven
+// 3.10, one in ~/.m2.
+const extensionsFile = "extensions.xml"
+
+// safeBaseDir returns the directory to pass to mvn as MAVEN_BASEDIR.
 func safeBaseDir(scratch string) (string, error) {
 	base, err := filepath.Abs(baseDir())
 	if err != nil {
@@ -76,15 +78,19 @@ func safeBaseDir(scratch string) (string, error) {
 		return "", errkind.Refused.Errorf("%s belongs to another user and is in a shared directory, and its options "+
 			"could run any code; remove it, or create an empty .mvn in a working directory of your own", config)
 	}
-	if !exists(filepath.Join(config, "extensions.xml")) {
-		return base, nil
-	}
+	return withoutExtensions(base, ".mvn", filepath.Join(scratch, "base"))
+}
 
-	links := filepath.Join(scratch, "base")
+// withoutExtensions returns dir, unless its subdirectory config has an [extensionsFile]. It then returns the directory
+// links, in which it has linked to all other files.
+func withoutExtensions(dir, config, links string) (string, error) {
+	if !exists(filepath.Join(dir, config, extensionsFile)) {
+		return dir, nil
+	}
 	return links, errors.Join(
 		os.RemoveAll(links),
-		linkEntries(base, links, ".mvn"),
-		linkEntries(config, filepath.Join(links, ".mvn"), "extensions.xml"),
+		linkEntries(dir, links, config),
+		linkEntries(filepath.Join(dir, config), filepath.Join(links, config), extensionsFile),
 	)
 }
 
@@ -116,6 +122,6 @@ func linkEntries(from, to, except string) error {
 
 // ignoredFiles returns the existing files that mvn would normally read, but that this tool hides from it for security.
 func ignoredFiles() []string {
-	files := []string{configFile("extensions.xml"), "pom.xml"}
+	files := []string{configFile(extensionsFile), filepath.Join(userHome(), ".m2", extensionsFile), "pom.xml"}
 	return slices.DeleteFunc(files, func(file string) bool { return !exists(file) })
 }

@@ -26,6 +26,10 @@ type DownloadError struct {
 // Error implements error.
 func (e *DownloadError) Error() string {
 	text := "mvn: " + urlCredentials.ReplaceAllString(e.Reason, "://xxxxx@")
+	if tooManyRequests.MatchString(e.Reason) {
+		text += "\nThe repository limits your requests, and Maven's retries did not help. Try again later, keep " +
+			"the cache between runs, or declare a mirror in settings.xml"
+	}
 	if len(e.Ignored) > 0 {
 		text += "\nFor security, mvn ran without " + strings.Join(e.Ignored, " and ") + ", which can load unverified " +
 			"code from the mirror. Declare repositories in settings.xml, and pass the jars of a required extension " +
@@ -45,6 +49,8 @@ var (
 	urlCredentials = regexp.MustCompile(`://[^/\s]+@`)
 	color          = regexp.MustCompile("\x1b\\[[0-9;]*m")
 	errorPrefix    = regexp.MustCompile(`(?m)^.*\[(ERROR|FATAL)\]`)
+	// tooManyRequests matches HTTP status 429, for which Maven's HTTP clients have no common exception.
+	tooManyRequests = regexp.MustCompile(`(?i)(code|status)\D{1,6}429\b`)
 	// noise matches stack frames, Maven's help, and the JVM's echo of its options, which may include passwords.
 	noise = regexp.MustCompile(`(?m)^\s+at .*|^(NOTE: )?Picked up \w+:.*|(?s:(-> \[Help 1\]|^usage: mvn).*)`)
 )

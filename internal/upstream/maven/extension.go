@@ -44,14 +44,16 @@ const (
 	placeholderGoal = "observer-patch-download"
 )
 
-var homeProperty = regexp.MustCompile(`(?m)^ +(maven|java)\.home = (.+)$`)
+var homeProperty = regexp.MustCompile(`(?m)^ +(maven|java|user)\.home = (.+)$`)
 
 var baseDirProperty = regexp.MustCompile(`(?m)^ +maven\.multiModuleProjectDirectory = (.+)$`)
 
-// findHomes returns the installation directories of Maven and of the Java runtime that Maven uses. It reads them from
-// the JVM's properties, because mvn may be a wrapper script, and options such as --quiet change what Maven prints. It
-// returns an error if mvn ignores the directory from safeBaseDir and would load .mvn/extensions.xml.
-func findHomes(ctx context.Context, mvn toolchain.Command) (mavenHome, javaHome string, err error) {
+// homes are the directories of Maven, of the Java runtime that it uses, and of its user.
+type homes struct{ maven, java, user string }
+
+// findHomes reads the JVM's properties, because mvn may be a wrapper script, and options such as --quiet change what
+// Maven prints. It returns an error if mvn would load extensions that cannot be hidden from it.
+func findHomes(ctx context.Context, mvn toolchain.Command) (homes, error) {
 	mvn.Args = []string{"--version"}
 	mvn.Env = slices.Clone(mvn.Env)
 	// Set both variables, because a mavenrc file may overwrite MAVEN_OPTS, and Java 8 ignores JDK_JAVA_OPTIONS.
@@ -62,31 +64,40 @@ func findHomes(ctx context.Context, mvn toolchain.Command) (mavenHome, javaHome 
 
 	properties := string(result.Stderr) + "\n" + string(result.Stdout)
 	if match := baseDirProperty.FindStringSubmatch(properties); match != nil {
-		if file := filepath.Join(match[1], ".mvn", "extensions.xml"); exists(file) {
-			return "", "", errkind.Refused.Errorf("this mvn would download and run the extensions in %s without "+
+		if file := filepath.Join(match[1], ".mvn", extensionsFile); exists(file) {
+			return homes{}, errkind.Refused.Errorf("this mvn would download and run the extensions in %s without "+
 				"verifying them; use another working directory, and do not set MAVEN_BASEDIR in a mavenrc file", file)
 		}
 	}
 
 	if err := checkVersion(mvn.Path, result.Stdout); err != nil {
-		return "", "", err
+		return homes{}, err
 	}
 
-	homes := map[string]string{}
+	found := map[string]string{}
 	for _, match := range homeProperty.FindAllStringSubmatch(properties, -1) {
-		homes[match[1]] = match[2]
+		found[match[1]] = match[2]
 	}
 	_, exited := errors.AsType[*toolchain.ExitError](err)
 	switch {
 	case err != nil && !exited:
-		return "", "", err
-	case homes["maven"] != "": // if mvn failed, the next run reports why
-		return homes["maven"], homes["java"], nil
-	case exited && len(homes) == 0: // quote the output only if it has no properties, which may hold passwords
-		return "", "", startupError(result)
+		return homes{}, err
+	case found["maven"] != "": // if mvn failed, the next run reports why
+		return homes{maven: found["maven"], java: found["java"], user: found["user"]}, checkInstallation(found["maven"])
+	case exited && len(found) == 0: // quote the output only if it has no properties, which may hold passwords
+		return homes{}, startupError(result)
 	}
-	return "", "", fmt.Errorf("%s did not start a JVM with the property maven.home; "+
+	return homes{}, fmt.Errorf("%s did not start a JVM with the property maven.home; "+
 		"put the bin directory of Maven 3.9 first on PATH", mvn.Path)
+}
+
+// checkInstallation refuses a Maven that is set up to load extensions, as is possible from Maven 3.10.
+func checkInstallation(mavenHome string) error {
+	if file := filepath.Join(mavenHome, "conf", extensionsFile); exists(file) {
+		return errkind.Refused.Errorf("this mvn would download and run the extensions in %s without verifying them; "+
+			"put another installation of Maven first on PATH", file)
+	}
+	return nil
 }
 
 // oldestMaven is the oldest version that 'make test-maven' tests. Maven 4 is rejected, because it loads extensions from
@@ -111,15 +122,10 @@ func checkVersion(mvn string, output []byte) error {
 }
 
 // compileExtension compiles the extension into dir, against the libraries that mvn uses.
-func compileExtension(ctx context.Context, mvn toolchain.Command, dir string) error {
-	mavenHome, javaHome, err := findHomes(ctx, mvn)
-	if err != nil {
-		return err
-	}
-
+func compileExtension(ctx context.Context, home homes, dir string) error {
 	index := filepath.Join(dir, extensionDir, "META-INF", "sisu", "javax.inject.Named")
 	source := filepath.Join(dir, extensionDir, "Download.java")
-	err = errors.Join(
+	err := errors.Join(
 		os.MkdirAll(filepath.Dir(index), 0o755),
 		os.WriteFile(index, []byte("Download\n"), 0o644),
 		os.WriteFile(source, extensionSource, 0o644),
@@ -128,13 +134,13 @@ func compileExtension(ctx context.Context, mvn toolchain.Command, dir string) er
 		return err
 	}
 
-	if !exists(filepath.Join(javaHome, "bin", "javac")) { // Maven itself needs only a JRE
+	if !exists(filepath.Join(home.java, "bin", "javac")) { // Maven itself needs only a JRE
 		if jdk, err := toolchain.FindJDK(toolchain.JDKRequirement{}); err == nil {
-			javaHome = jdk.Home
+			home.java = jdk.Home
 		}
 	}
-	java := filepath.Join(javaHome, "bin", "java")
-	libraries := filepath.Join(mavenHome, "lib", "*")
+	java := filepath.Join(home.java, "bin", "java")
+	libraries := filepath.Join(home.maven, "lib", "*")
 	args := []string{
 		quickJIT, "-cp", libraries, "com.sun.tools.javac.Main", "-proc:none",
 		"-source", "8", "-target", "8", // Maven silently ignores class files with a version that it does not support

@@ -22,17 +22,19 @@ import (
 
 // The versions of Maven that these tests run. The first and the last are just outside the supported range.
 const (
-	maven35 = "3.5.4"
-	maven36 = "3.6.3"
-	maven39 = "3.9.16"
-	maven4  = "4.0.0-rc-5"
+	maven35  = "3.5.4"
+	maven36  = "3.6.3"
+	maven39  = "3.9.16"
+	maven310 = "3.10.0"
+	maven4   = "4.0.0-rc-5"
 )
 
 var mavenDigests = map[string]versions.Digest{
-	maven35: {SHA256: "ce50b1c91364cb77efe3776f756a6d92b76d9038b0a0782f7d53acf1e997a14d", Size: 8842660},
-	maven36: {SHA256: "26ad91d751b3a9a53087aefa743f4e16a17741d3915b219cf74112bf87a438c5", Size: 9506321},
-	maven39: {SHA256: "80ffca22aed9e8b9713a232f3394fd81d7f20322df75efdb2b047dbd3e3a23bb", Size: 9278065},
-	maven4:  {SHA256: "ece6a5c99d3d041c76e7fed1814eb9ea3a20a120bcb3c235a73d2c4e8db16ca1", Size: 14873186},
+	maven35:  {SHA256: "ce50b1c91364cb77efe3776f756a6d92b76d9038b0a0782f7d53acf1e997a14d", Size: 8842660},
+	maven36:  {SHA256: "26ad91d751b3a9a53087aefa743f4e16a17741d3915b219cf74112bf87a438c5", Size: 9506321},
+	maven39:  {SHA256: "80ffca22aed9e8b9713a232f3394fd81d7f20322df75efdb2b047dbd3e3a23bb", Size: 9278065},
+	maven310: {SHA256: "a46cc51bc74fa23fd267c7a0b9132b146dcf526da60d31aa5174e565632e9e0e", Size: 9979885},
+	maven4:   {SHA256: "ece6a5c99d3d041c76e7fed1814eb9ea3a20a120bcb3c235a73d2c4e8db16ca1", Size: 14873186},
 }
 
 const (
@@ -48,9 +50,9 @@ const (
 // library is the only artifact on the mirror, so mvn fails if it needs a plugin or an extension.
 var library = jar("org.example", "library", "1")
 
-// forEachMaven runs test with the oldest and the newest supported Maven.
+// forEachMaven runs test with a supported Maven for each of its HTTP clients.
 func forEachMaven(t *testing.T, test func(t *testing.T, version string)) {
-	withMaven(t, []string{maven36, maven39}, test)
+	withMaven(t, []string{maven36, maven39, maven310}, test)
 }
 
 // withMaven runs test with each of the given versions first on PATH.
@@ -203,6 +205,15 @@ func TestCISetups(t *testing.T) {
 			repository: "home/.m2/repository",
 		},
 		{
+			name: "the user's core extensions",
+			job: job{files: map[string]string{
+				"home/.m2/settings.xml":     mirrorSettings,
+				"home/.m2/extensions.xml":   coreExtensions,
+				"home/.m2/repository/.keep": "",
+			}},
+			repository: "home/.m2/repository",
+		},
+		{
 			name: "paths relative to the root directory",
 			job: job{dir: "ci", files: map[string]string{
 				".mvn/maven.config": "-Dmaven.repo.local=${session.rootDirectory}/local\n-s\nsettings.xml\n",
@@ -228,7 +239,9 @@ func TestCISetups(t *testing.T) {
 				t.Setenv("MIRROR_PASSWORD", "s3cret")
 				paths, err := fetchLibrary(t)
 				require.NoError(t, err)
-				assert.Equal(t, filepath.Join(os.Getenv("CHECKOUT"), test.repository, library.Path()), paths[0])
+				downloaded, err := filepath.EvalSymlinks(paths[0])
+				require.NoError(t, err)
+				assert.Equal(t, filepath.Join(os.Getenv("CHECKOUT"), test.repository, library.Path()), downloaded)
 			})
 		}
 	})
@@ -336,6 +349,38 @@ func TestSilentMirrorIsAbandoned(t *testing.T) {
 		require.ErrorAs(t, err, &failed)
 		assert.False(t, failed.NotFound)
 		assert.True(t, failed.Unreachable)
+	})
+}
+
+func TestARateLimitIsRetriedAndNamed(t *testing.T) {
+	tier.Shard(t, "maven")
+	forEachMaven(t, func(t *testing.T, _ string) {
+		var rejections atomic.Int32
+		mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case rejections.Add(-1) >= 0:
+				w.Header().Set("Retry-After", "1")
+				w.WriteHeader(http.StatusTooManyRequests)
+			case r.URL.Path != "/"+library.Path():
+				http.NotFound(w, r)
+			}
+		}))
+		defer mirror.Close()
+		// Maven 3.6 ignores Retry-After, and would wait for six minutes.
+		const pauses = "-Dmaven.wagon.httpconnectionManager.backoffSeconds=1 " +
+			"-Dmaven.wagon.httpconnectionManager.maxBackoffSeconds=8"
+		fetch := func(count int32) error {
+			rejections.Store(count)
+			job{
+				files: map[string]string{"home/.m2/settings.xml": mirrorSettings},
+				env:   map[string]string{"MIRROR_URL": mirror.URL, "MAVEN_OPTS": pauses},
+			}.start(t)
+			_, err := fetchLibrary(t)
+			return err
+		}
+
+		require.NoError(t, fetch(2))
+		require.ErrorContains(t, fetch(100), "limits your requests")
 	})
 }
 

@@ -276,7 +276,7 @@ func TestExtensionsThatCannotBeHiddenAreRefused(t *testing.T) {
 	mvn, err := command(t.TempDir())
 	require.NoError(t, err)
 
-	_, _, err = findHomes(t.Context(), mvn)
+	_, err = findHomes(t.Context(), mvn)
 
 	require.Equal(t, errkind.Refused, errkind.Of(err), "%v", err)
 }
