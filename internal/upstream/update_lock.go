@@ -23,6 +23,9 @@ func (c *Client) UpdateLock(ctx context.Context, dir string, releases []versions
 	if err := resolver.Relock(ctx, releases, c.Lock); err != nil {
 		return err
 	}
+	if err := resolver.Pin(ctx, c.Matrix.LibraryJars(), c.Lock); err != nil {
+		return err
+	}
 
 	path := filepath.Join(dir, "versions.lock")
 	if err := renameio.WriteFile(path, c.Lock.Format(), 0o644); err != nil {

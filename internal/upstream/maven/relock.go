@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/google/renameio/v2"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/errkind"
 	jarfile "observer-patch/internal/jvm/jar"
@@ -37,6 +38,15 @@ func (r *Resolver) Relock(ctx context.Context, releases []versions.Release, lock
 		}
 	}
 	return nil
+}
+
+// Pin adds the digests of the files that lock does not have yet.
+func (r *Resolver) Pin(ctx context.Context, files []Coordinates, lock *versions.Lock) error {
+	missing := lo.Reject(files, func(c Coordinates, _ int) bool { return lo.HasKey(lock.Digests, c) })
+	if len(missing) == 0 {
+		return nil
+	}
+	return r.Cache.Stage(ctx, func(dir string) error { return r.pinArtifacts(ctx, dir, missing, lock) })
 }
 
 func (r *Resolver) lockBrokers(ctx context.Context, releases []versions.Release, lock *versions.Lock) error {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -17,7 +18,20 @@ import (
 
 // Matrix is the content of versions.yaml, which lists the supported Kafka versions, oldest first.
 type Matrix struct {
-	Releases []Release `yaml:"releases"`
+	// Libraries maps GROUP:ARTIFACT to the versions that are in a tarball of Kafka, but on no class path from Maven.
+	Libraries map[string][]string `yaml:"libraries"`
+	Releases  []Release           `yaml:"releases"`
+}
+
+// LibraryJars returns the jars of [Matrix.Libraries], sorted.
+func (m *Matrix) LibraryJars() (jars []Coordinates) {
+	for _, name := range slices.Sorted(maps.Keys(m.Libraries)) {
+		group, artifact, _ := strings.Cut(name, ":")
+		for _, version := range m.Libraries[name] {
+			jars = append(jars, Coordinates{Group: group, Artifact: artifact, Version: version, Extension: "jar"})
+		}
+	}
+	return jars
 }
 
 // ReadMatrix parses versions.yaml. It rejects unknown or missing fields and duplicate or unsorted versions; errors
