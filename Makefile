@@ -7,7 +7,11 @@ export VERSION
 
 # Resolved when first used: installs what is missing and prints the Go command.
 GO = "$(or $(GO_COMMAND),$(eval GO_COMMAND := $(shell ci/prerequisites))$(GO_COMMAND),$(error ci/prerequisites failed, see above))"
-STAMP = -ldflags "-X main.stamp=$(shell git rev-parse --short=12 HEAD 2>/dev/null)$(shell git diff --quiet HEAD -- ':!evidence' 2>/dev/null || echo -dirty)"
+COMMIT = $(shell git rev-parse HEAD 2>/dev/null | cut -c1-12)
+DIRTY = $(shell git diff --quiet HEAD -- ':!evidence' 2>/dev/null || echo -dirty)
+TAG = $(shell git describe --tags --exact-match --match 'v*' 2>/dev/null)
+# The same version as in .goreleaser.yaml, because it is recorded in bundles and locks.
+STAMP = -ldflags "-X main.stamp=$(or $(TAG:v%=%),0.0.0+g$(COMMIT))$(DIRTY)"
 TOOL = bin/observer-patch
 OBSERVERCTL = bin/observerctl
 # -trimpath lets all clones share Go's build cache, and keeps local paths out of programs and logs.

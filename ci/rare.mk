@@ -87,7 +87,7 @@ binary-%:
 
 ## build-lab: the fault injection binary, bin/observer-lab
 build-lab:
-	$(GO) build $(STAMP) -o $(LAB) ./test/cmd/observer-lab
+	$(GO) build -ldflags "-X main.stamp=$(COMMIT)" -o $(LAB) ./test/cmd/observer-lab
 
 ## regenerate: the second half of 'make update', which is enough if the patch has not changed
 # -short and the empty TIER skip the long tests, which would record new evidence with -update. test/docs runs last,

@@ -18,9 +18,8 @@ func main() { os.Exit(cli.Main(labcmd.Run, commit())) }
 // commit returns the commit of the working directory, which runs record. It is empty if this binary is from another
 // one.
 func commit() string {
-	built, _, _ := strings.Cut(stamp, "-")
 	present, err := worktree.ReadCommit(".")
-	if err != nil || built == "" || !strings.HasPrefix(string(present), built) {
+	if err != nil || stamp == "" || !strings.HasPrefix(string(present), stamp) {
 		return ""
 	}
 	return string(present)
