@@ -35,7 +35,8 @@ jobs:
           path: |
             ~/.m2/repository
             ~/.cache/observer-patch
-          key: inputs-${{ runner.arch }}-${{ hashFiles('versions.lock') }}
+          key: inputs-${{ runner.arch }}-matrix-${{ strategy.job-index }}-${{ hashFiles('versions.lock') }} # a key is written only once
+          restore-keys: inputs-${{ runner.arch }}-
       - name: Build and verify
         env:
           PART: ${{ matrix.part }}

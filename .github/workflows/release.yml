@@ -30,6 +30,11 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.m2/repository # Central throttles hosted runners; versions.lock verifies these files
+          key: maven-release-${{ hashFiles('versions.lock') }}
+          restore-keys: maven-release-
       - run: make matrix GO_COMMAND=go
 
   release:

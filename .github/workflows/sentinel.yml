@@ -31,6 +31,11 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.m2/repository # Central throttles hosted runners; versions.lock verifies these files
+          key: maven-anchors-${{ hashFiles('versions.lock') }}
+          restore-keys: maven-anchors-
       - run: ci/sentinel-step build make build GO_COMMAND=go
       - name: The patch applies to every version, in both profiles
         run: bin/observer-patch sentinel --until generate --out report/anchors
@@ -65,6 +70,11 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.m2/repository # Central throttles hosted runners; versions.lock verifies these files
+          key: maven-apply-${{ matrix.target }}-${{ hashFiles('versions.lock') }}
+          restore-keys: maven-apply-${{ matrix.target }}-
       - run: ci/sentinel-step build make build GO_COMMAND=go
       - name: Apply
         run: >-
@@ -112,6 +122,11 @@ jobs:
         with:
           distribution: temurin
           java-version: "17"
+      - uses: actions/cache@0057852bfaa89a56745cba8c7296529d2fc39830 # v4.3.0
+        with:
+          path: ~/.m2/repository # Central throttles hosted runners; versions.lock verifies these files
+          key: maven-downloads-${{ runner.arch }}-${{ matrix.release }}-${{ hashFiles('versions.lock') }}
+          restore-keys: maven-downloads-${{ runner.arch }}-${{ matrix.release }}-
       - run: ci/sentinel-step build make build GO_COMMAND=go
       - name: Apply
         id: apply

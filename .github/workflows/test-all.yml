@@ -76,7 +76,8 @@ jobs:
           path: |
             ~/.m2/repository
             ~/.cache/observer-patch
-          key: inputs-${{ runner.arch }}-${{ hashFiles('versions.lock') }}
+          key: inputs-${{ runner.arch }}-shard-${{ strategy.job-index }}-${{ hashFiles('versions.lock') }} # a key is written only once
+          restore-keys: inputs-${{ runner.arch }}-
       - name: Test as root, because containers, Kerberos and fault injection need it
         run: sudo -E env "PATH=$PATH" "HOME=$HOME" make ${{ matrix.target }}
       - name: Let the cache read what root wrote
