@@ -79,6 +79,8 @@ type Pipeline struct {
 	Created time.Time
 	// Supplier is the organization that the SBOM gives as the supplier of the patched jars. It may be empty.
 	Supplier string
+	// NeedsLibraries is [bundle.External.NeedsLibraries].
+	NeedsLibraries bool
 	// Repository is the URL that the provenance gives for a git tag. The default is the one from which it is cloned.
 	Repository string
 	// ExtraPatches are applied before the observer patch; CustomPatch is applied instead of it. At most one is set.
@@ -128,7 +130,7 @@ func (p *Pipeline) Start(target versions.Target) *Build {
 	b := &Build{config: p}
 	b.Target = target
 	b.Tool, b.Contents.Created = p.Tool, bundle.FormatTime(p.Created)
-	b.Supplier = p.Supplier
+	b.Supplier, b.Contents.NeedsLibraries = p.Supplier, p.NeedsLibraries
 	b.Log = p.Log
 	b.Gradle.Build = compile.NoBuild
 	b.ExtraPatches = p.ExtraPatches

@@ -15,7 +15,7 @@ import (
 func (b *Build) Request() cache.Record {
 	p := b.config
 	request := cache.Record{"build", b.Name(), toolDigest(), p.Catalog.Digest(), p.Upstream.Policy}
-	request = append(request, b.crossCheck != nil, b.requiresGradle(), p.Supplier, p.Repository)
+	request = append(request, b.crossCheck != nil, b.requiresGradle(), p.Supplier, p.NeedsLibraries, p.Repository)
 	for _, extra := range p.ExtraPatches {
 		request = append(request, extra.Name, extra.SHA256())
 	}

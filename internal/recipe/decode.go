@@ -1,7 +1,6 @@
 package recipe
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -15,6 +14,7 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
+	"golang.org/x/text/encoding"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
@@ -41,6 +41,12 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
+// The limits of a recipe and of its lock.
+const (
+	maxFileBytes = 1 << 20
+	maxValues    = 100_000
+)
+
 // document records the line of each key in a YAML file, and collects the validation errors for the file.
 type document struct {
 	name string
@@ -49,31 +55,58 @@ type document struct {
 	lines    map[string]int
 	values   map[string]string
 	mistakes []error
+	aliases  aliases
 }
 
 // decode parses YAML into a struct, which is passed by pointer. Unlike the YAML library's decoder, it records the line
 // of every key, reports all errors together, and keeps scalars as written, so that version 2.20 does not become the
 // number 2.2.
-func decode(name string, text []byte, into any) (*document, error) {
+func decode(name string, content []byte, into any) (*document, error) {
 	d := &document{name: name, lines: map[string]int{"": 1}, values: map[string]string{}}
-	file, err := parser.ParseBytes(bytes.TrimPrefix(text, []byte("\ufeff")), 0)
+	text, err := textutil.Decode(content, encoding.Nop)
+	if err != nil {
+		d.check("", err)
+		return d, d.err()
+	}
+
+	file, err := parser.ParseBytes(textutil.UnixLines(text), 0)
 	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
 		d.lines[""] = syntax.GetToken().Position.Line
 		err = errors.New(syntax.GetMessage())
 	}
-
-	switch {
-	case err != nil:
+	if err != nil {
 		d.check("", err)
-	case len(file.Docs) != 1:
-		d.failf("", "expected one YAML document, found %d", len(file.Docs))
-	default:
-		d.fill("", file.Docs[0].Body, reflect.ValueOf(into).Elem())
+		return d, d.err()
+	}
+
+	// The parser returns a directive, such as %YAML 1.2, as a document of its own.
+	documents := slices.DeleteFunc(file.Docs, func(doc *ast.DocumentNode) bool {
+		return doc.Body != nil && doc.Body.Type() == ast.DirectiveType
+	})
+	if len(documents) != 1 {
+		d.failf("", "expected one YAML document, found %d", len(documents))
+		return d, d.err()
+	}
+
+	d.aliases = findAliases(documents[0])
+	d.fill("", documents[0].Body, reflect.ValueOf(into).Elem())
+	if len(d.lines) > maxValues {
+		d.mistakes = nil
+		d.failf("", "it has more than %d values, with its aliases expanded", maxValues)
 	}
 	return d, d.err()
 }
 
 func (d *document) fill(key string, node ast.Node, into reflect.Value) {
+	if len(d.lines) > maxValues {
+		return
+	}
+	node = d.aliases.resolve(node)
+	_, isEmpty := node.(*ast.NullNode)
+	if isEmpty && (into.Kind() == reflect.Slice || into.Kind() == reflect.Map) {
+		return // all entries are commented out
+	}
+
 	if rules, ok := into.Addr().Interface().(*LibraryRules); ok {
 		for name, value := range d.entries(key, node) {
 			*rules = append(*rules, name+"="+d.scalar(subkey(key, name), value))
@@ -162,7 +195,9 @@ func (d *document) entries(key string, node ast.Node) iter.Seq2[string, ast.Node
 		for _, entry := range mapping.Values {
 			name := entry.Key.GetToken()
 			d.lines[subkey(key, name.Value)] = name.Position.Line
-			if !yield(name.Value, entry.Value) {
+			if _, isEmpty := entry.Value.(*ast.NullNode); isEmpty && mapping.IsFlowStyle {
+				d.failf(subkey(key, name.Value), "expected 'key: value'; a comma ends a value within { }, so quote that value")
+			} else if !yield(name.Value, entry.Value) {
 				return
 			}
 		}
@@ -170,7 +205,7 @@ func (d *document) entries(key string, node ast.Node) iter.Seq2[string, ast.Node
 }
 
 func (d *document) scalar(key string, node ast.Node) string {
-	switch node := node.(type) {
+	switch node := d.aliases.resolve(node).(type) {
 	case *ast.LiteralNode:
 		d.values[key] = strings.TrimSpace(node.Value.Value)
 	case *ast.StringNode, *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:

@@ -141,6 +141,7 @@ func (r *releaseRun) startBuild() *pipeline.Build {
 	r.Pipeline.JDK.Preferred, _ = strconv.Atoi(majorVersion.FindString(r.locked.Jars.JDK)) // 0 means no preference
 
 	r.Pipeline.Supplier = r.Recipe.Supplier
+	r.Pipeline.NeedsLibraries = len(r.Recipe.Replace) > 0
 	// The commit is pinned, and the lock must hold for every mirror.
 	r.Pipeline.Repository = upstream.DefaultGitURL
 

@@ -33,6 +33,15 @@ type Libraries struct {
 	ARM64Exceptions []string `yaml:"arm64-exceptions"`
 }
 
+// checkCovers refuses to package a bundle without the libraries that its recipe replaces.
+func (l Libraries) checkCovers(b *bundle.Bundle) error {
+	if b.Statement.Predicate.BuildDefinition.External.NeedsLibraries && len(l.Replace) == 0 {
+		return errkind.Refused.Errorf("the recipe of %s also replaces libraries; pass its rules with --replace-library, "+
+			"or let 'observer-patch release' build this", b.Dir)
+	}
+	return nil
+}
+
 // LibraryRules lists values of --replace-library. The entry "KEY: VALUE" of a recipe is the rule KEY=VALUE.
 type LibraryRules []string
 

@@ -63,13 +63,11 @@ type Product struct {
 	Obsolete []string `json:",omitempty" yaml:"obsolete,omitempty"`
 }
 
-const maxLockBytes = 1 << 20
-
 var digestPattern = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
 
 // ReadLock parses a lock file. It returns an empty lock if the file is missing, and an [*Error] if it is malformed.
 func ReadLock(file string) (Lock, error) {
-	text, err := safefs.ReadFollowing(file, maxLockBytes)
+	text, err := safefs.ReadFollowing(file, maxFileBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return Lock{}, nil
 	}

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/containerd/platforms"
+
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/deploy/libs"
@@ -92,6 +94,8 @@ type Packager struct {
 	Supplier string
 	// DryRun builds an image, but neither writes nor pushes it.
 	DryRun bool
+	// Overwrite lets a push replace another version, or drop a platform; see [image.Registry.CheckOverwrite].
+	Overwrite bool
 
 	// vex is nil unless the recipe lists CVEs that its backports fix; see [libs.Options.VEX].
 	vex libs.VEX
@@ -109,6 +113,9 @@ type ImageResult struct {
 
 // Image builds an image, and then writes and pushes it, unsigned. The errors are those of [image.Build].
 func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Libraries) (*ImageResult, error) {
+	if err := l.checkCovers(b); err != nil {
+		return nil, err
+	}
 	if want.Out != "" {
 		if err := cmp.Or(checkOutsideBundle(b.Dir, want.Out), image.CheckOutput(want.Out)); err != nil {
 			return nil, err
@@ -153,6 +160,10 @@ func (p *Packager) buildImage(
 		return nil, err
 	}
 
+	if err := p.checkOverwriteFrom(ctx, base, want, b.Statement.Predicate.BuildDefinition.External.Release); err != nil {
+		return nil, err
+	}
+
 	spec := image.Spec{
 		Bundle:    b,
 		Base:      base,
@@ -174,6 +185,28 @@ func (p *Packager) buildImage(
 		}
 	}
 	return image.Build(ctx, spec)
+}
+
+// checkOverwrite checks the tag that an image of the Kafka version would be pushed to.
+func (p *Packager) checkOverwrite(ctx context.Context, want Image, version string, built []platforms.Platform) error {
+	if want.Push == "" || p.Overwrite {
+		return nil
+	}
+	content := image.Content{Version: cmp.Or(want.Labels[image.VersionLabel], version), Platforms: built}
+	return want.Registry().CheckOverwrite(ctx, want.Push, content)
+}
+
+// checkOverwriteFrom is like checkOverwrite, for the platforms that the base provides.
+func (p *Packager) checkOverwriteFrom(ctx context.Context, base *image.Base, want Image, version string) error {
+	selected, err := base.SelectPlatforms(want.Platforms)
+	if err != nil {
+		return err
+	}
+	built, err := image.Platforms(selected)
+	if err != nil {
+		return err
+	}
+	return p.checkOverwrite(ctx, want, version, built)
 }
 
 // programDir returns the directory of the running program, in which observerctl is installed too.
@@ -232,6 +265,9 @@ func (p *Packager) publishImage(ctx context.Context, built *image.Result, want I
 
 // Tarball writes a patched distribution. The errors are those of [archive.Build].
 func (p *Packager) Tarball(ctx context.Context, b *bundle.Bundle, want Tarball, l Libraries) (*archive.Result, error) {
+	if err := l.checkCovers(b); err != nil {
+		return nil, err
+	}
 	return p.buildTarball(ctx, b, want, l, os.Getenv(epochVariable))
 }
 

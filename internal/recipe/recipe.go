@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
+	"observer-patch/internal/safefs"
 	"observer-patch/internal/safefs/outdir"
 	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/advisory"
@@ -84,7 +85,7 @@ var (
 // Read parses a recipe, and runs all checks that need no network. Each problem is an [*Error] of kind
 // [errkind.Invalid].
 func Read(file string, matrix *versions.Matrix) (*Recipe, error) {
-	text, err := os.ReadFile(file)
+	text, err := safefs.ReadStream(file, maxFileBytes)
 	if err != nil {
 		return nil, errkind.Invalid.Errorf("read the recipe: %w; 'observer-patch help recipe' shows how to write one", err)
 	}

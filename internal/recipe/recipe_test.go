@@ -110,6 +110,13 @@ func TestErrorsIncludeLineNumber(t *testing.T) {
 		schema bool
 	}{
 		{name: "an empty file", line: 1},
+		{name: "an alias without an anchor", text: minimal + "supplier: *name", line: 2, key: "supplier"},
+		{
+			name: "an unquoted comma",
+			text: minimal + "image: {base: a.tgz, out: b.tar, labels: {vendor: Example, Inc}}",
+			line: 2,
+			key:  "image.labels.Inc",
+		},
 		{name: "a version range instead of an exact version", text: "\nkafka: 4.1", line: 2, key: "kafka", schema: true},
 		{name: "a repeated key", text: minimal + minimal, line: 2},
 		{name: "a second document would be ignored", text: minimal + "---\n" + minimal, line: 1},

@@ -39,6 +39,8 @@ type Options struct {
 	Update bool
 	// NoPush skips pushing the image.
 	NoPush bool
+	// Overwrite is [Packager.Overwrite].
+	Overwrite bool
 	// KeyFile is the path of the signing key; see [image.ReadKey].
 	KeyFile string
 }
@@ -124,6 +126,7 @@ func (p *Project) Release(ctx context.Context, options Options) (*Result, error)
 		packager: Packager{Upstream: p.Pipeline.Upstream, Tool: p.Pipeline.Tool, vex: p.vex()},
 		result:   Result{Target: p.Recipe.target.String(), Advisories: p.assess(), Signed: options.KeyFile != ""},
 	}
+	run.packager.Overwrite = options.Overwrite || options.NoPush
 	run.result.Lost = p.Pipeline.Catalog.Lost(p.Recipe.target)
 	if len(run.result.Lost) > 0 { // the result is printed only after the push
 		p.Pipeline.Log.Warn(run.result.Lost.String())
@@ -216,6 +219,10 @@ func (r *releaseRun) checkRegistry(ctx context.Context) (err error) {
 	want := r.Recipe.Image
 	if r.pushes() {
 		if err := want.Registry().CheckPush(want.Push); err != nil {
+			return r.Recipe.file.at("image.push", err)
+		}
+		listed, _ := image.ParsePlatforms(want.Platforms...) // Read has checked them
+		if err := r.packager.checkOverwrite(ctx, *want, r.Recipe.Kafka, listed); err != nil {
 			return r.Recipe.file.at("image.push", err)
 		}
 	}

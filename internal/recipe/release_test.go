@@ -14,10 +14,12 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/crane"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	observerpatch "observer-patch"
+	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
@@ -127,6 +129,12 @@ func (w *workspace) moveTag(tag string) {
 	require.NoError(w.t, crane.Push(w.with(w.t, nil, "NEWER=1").image(), tag))
 }
 
+func (w *workspace) pushOtherVersion() {
+	other, err := mutate.Config(w.image(), v1.Config{Labels: map[string]string{image.VersionLabel: "4.0.0"}})
+	require.NoError(w.t, err)
+	require.NoError(w.t, crane.Push(other, w.push))
+}
+
 // touched lists the outputs that a release wrote or pushed.
 func touched(r *Result) string {
 	outputs := map[string]Output{
@@ -185,6 +193,18 @@ func TestASecondRelease(t *testing.T) {
 			name:    "NoPush ignores a moved image tag",
 			change:  func(w *workspace) { w.moveTag(w.push) },
 			options: Options{NoPush: true},
+		},
+		{
+			name:    "the tag of another version is not overwritten",
+			change:  func(w *workspace) { w.pushOtherVersion() },
+			refused: "image.push",
+			kind:    errkind.Refused,
+		},
+		{
+			name:    "unless the user asks for it",
+			change:  func(w *workspace) { w.pushOtherVersion() },
+			options: Options{Overwrite: true},
+			touched: "archive image vex",
 		},
 		{name: "a forged archive", change: overwrite("image.tar"), touched: "archive vex"},
 		{name: "a forged VEX document", change: overwrite("dist/observer-patch.openvex.json"), touched: "archive vex"},

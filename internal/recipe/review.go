@@ -12,6 +12,7 @@ import (
 
 	"observer-patch/internal/deploy/libs"
 	"observer-patch/internal/pipeline"
+	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/versions"
@@ -295,9 +296,18 @@ func (r *review) tryLibraries(newer versions.Release) {
 
 	for _, rule := range r.Recipe.Replace {
 		library, _ := parseLibrary(rule) // Read has checked the rule
-		if want := library.Coordinates; libs.Fulfills(shipped, want) {
+		if want := library.Coordinates; libs.Fulfills(shipped, want) && !r.isPin(want, shipped) {
 			r.addf(ObsoleteLibrary, ruleKey(rule), newer.Version, "Kafka %s already has %s %s or newer",
 				newer, cmp.Or(want.Artifact, want.Group), want.Version)
 		}
 	}
+}
+
+// isPin reports whether a rule keeps an artifact back from the upgrade of its group, which is still needed.
+func (r *review) isPin(pinned bundle.Coordinates, shipped []bundle.Coordinates) bool {
+	return slices.ContainsFunc(r.Recipe.Replace, func(rule string) bool {
+		library, _ := parseLibrary(rule)
+		group := library.Coordinates
+		return group.Artifact == "" && strings.HasPrefix(pinned.Group+".", group.Group+".") && !libs.Fulfills(shipped, group)
+	})
 }

@@ -191,7 +191,7 @@ func (l *loadedImage) resolve(ctx context.Context) (img v1.Image, d Digests, err
 	}
 	img = selected[0]
 	if opened.Name != "" {
-		if img, err = image.Download(img, filepath.Join(temp, "download")); err != nil {
+		if img, err = image.Download(ctx, img, filepath.Join(temp, "download")); err != nil {
 			return nil, d, err
 		}
 	}
@@ -247,11 +247,11 @@ func (l *loadedImage) startContainer(ctx context.Context, r *runtime) error {
 	shareWithAll(nodes)
 	args := l.runArgs(l.nodesContainer(), l.workspace.env, "--detach", "--interactive", "--network", "host",
 		"--security-opt", "label=disable", "--volume", nodes+":"+nodes, "--entrypoint", "sh")
-	err := l.run(ctx, append(args, "-c", "read -r _")...)
-	if err == nil {
-		_, err = r.shell(ctx, ":") // the engine does not report that the first process has the wrong architecture
+	if err := l.run(ctx, append(args, "-c", "read -r _")...); err != nil {
+		return fmt.Errorf("cannot start a container that runs sh: %w", err)
 	}
 
+	_, err := r.shell(ctx, ":") // the engine does not report that the first process has the wrong architecture
 	switch {
 	case err == nil:
 		return nil

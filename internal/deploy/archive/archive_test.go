@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/hosttest"
+	"observer-patch/test/framework/savedtext"
 	"observer-patch/test/framework/tier"
 )
 
@@ -201,6 +202,12 @@ func TestReadSHA512(t *testing.T) {
 		_, err := archive.ReadSHA512(text)
 		require.Equal(t, errkind.Invalid, errkind.Of(err), text)
 	}
+
+	savedtext.Each(t, digest+"  kafka.tgz\n", func(t *testing.T, file string) {
+		got, err := archive.ReadSHA512(file)
+		require.NoError(t, err)
+		require.Equal(t, digest, got)
+	})
 
 	_, err := archive.ReadSHA512("missing.sha512")
 	require.ErrorIs(t, err, os.ErrNotExist, "a mistyped path must be reported as a missing file")

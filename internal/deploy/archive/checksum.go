@@ -8,8 +8,11 @@ import (
 	"regexp"
 	"strings"
 
+	"golang.org/x/text/encoding"
+
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs"
+	"observer-patch/internal/textutil"
 )
 
 // sha512Pattern matches 128 hex digits, either contiguous or in groups of eight as 'gpg --print-md' prints them.
@@ -20,13 +23,10 @@ var sha512Pattern = regexp.MustCompile(`(?i)\b(?:[0-9a-f]{128}|[0-9a-f]{8}(?:\s+
 // digest is an [errkind.Invalid] error.
 func ReadSHA512(value string) (string, error) {
 	text := []byte(value)
-	if file, err := os.Open(value); err == nil {
-		defer file.Close()
-		if text, err = io.ReadAll(io.LimitReader(file, 1<<20)); err != nil {
-			return "", errkind.Invalid.Wrap(err)
+	if _, err := os.Stat(value); err == nil || !sha512Pattern.Match(text) {
+		if text, err = textutil.ReadFile(value, 1<<20, encoding.Nop); err != nil {
+			return "", errkind.Invalid.Errorf("expected 128 hexadecimal digits or a .sha512 file: %w", err)
 		}
-	} else if !sha512Pattern.Match(text) {
-		return "", errkind.Invalid.Errorf("expected 128 hexadecimal digits or a .sha512 file: %w", err)
 	}
 
 	found := sha512Pattern.FindAllString(string(text), -1)

@@ -38,6 +38,8 @@ type installation struct {
 	names []string
 	// interrupted is set when an install or a rollback did not finish.
 	interrupted bool
+	// superseded is the Kafka version of the backups, if another version has since replaced all of their jars.
+	superseded string
 }
 
 // String returns "none", "installed" or "interrupted".
@@ -77,7 +79,41 @@ func (h *Home) loadInstallation() (*installation, error) {
 			installed.interrupted = true
 		}
 	}
+	installed.superseded = h.supersededVersion(installed.names)
 	return installed, nil
+}
+
+func (h *Home) supersededVersion(backups []string) string {
+	present, _ := h.release()
+	if present == "" || slices.ContainsFunc(backups, func(name string) bool { return h.file(name) != nil }) {
+		return ""
+	}
+	for _, name := range backups {
+		if m := coreJar.FindStringSubmatch(name); m != nil && m[2] != present {
+			return m[2]
+		}
+	}
+	return ""
+}
+
+// setAside ends an installation that another Kafka version has superseded. Its backups must not return to libs.
+func (op *operation) setAside(old *installation) error {
+	if err := op.restoreDocuments(); err != nil {
+		return err
+	}
+	aside := backupDir + "-" + old.superseded
+	if err := op.step("set the old backups aside"); err != nil {
+		return err
+	}
+	if err := op.root.RemoveAll(aside); err != nil {
+		return err
+	}
+	if err := op.root.Rename(backupDir, aside); err != nil {
+		return err
+	}
+	op.Log.Info("another Kafka version has replaced the patched one, so its backups are no longer needed",
+		"version", old.superseded, "backups", op.path(aside))
+	return syncDir(op.root, ".")
 }
 
 // jarState is the state of a jar in libs that has a backup.
@@ -144,16 +180,7 @@ func (op *operation) restore(installed *installation) error {
 		return err
 	}
 
-	if err := op.step("put back NOTICE"); err != nil {
-		return err
-	}
-	if err := op.restoreNotice(); err != nil {
-		return fmt.Errorf("the stock jars are back, but not %s: %w", filepath.Join(op.Dir, bundle.NoticeFile), err)
-	}
-	if err := op.step("remove the license documents"); err != nil {
-		return err
-	}
-	if err := op.removeDocuments(); err != nil {
+	if err := op.restoreDocuments(); err != nil {
 		return err
 	}
 
@@ -175,6 +202,19 @@ func (op *operation) restore(installed *installation) error {
 		return err
 	}
 	return errors.Join(op.remove(backupDir), syncDir(op.root, "."))
+}
+
+func (op *operation) restoreDocuments() error {
+	if err := op.step("put back NOTICE"); err != nil {
+		return err
+	}
+	if err := op.restoreNotice(); err != nil {
+		return fmt.Errorf("the stock jars are back, but not %s: %w", filepath.Join(op.Dir, bundle.NoticeFile), err)
+	}
+	if err := op.step("remove the license documents"); err != nil {
+		return err
+	}
+	return op.removeDocuments()
 }
 
 // restoreJar atomically replaces a jar in libs with its backup, by creating a hard link to the backup and renaming the

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"observer-patch/internal/deploy/host"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework/hosttest"
@@ -41,4 +42,18 @@ func TestInstallRefusesTamperedBundle(t *testing.T) {
 			assert.Equal(t, before, s.snapshot())
 		})
 	}
+}
+
+func TestInstallRefusesABundleThatNeedsLibraries(t *testing.T) {
+	s := newFixture(t)
+	b, err := bundle.Open(s.dist)
+	require.NoError(t, err)
+	b.Statement.Predicate.BuildDefinition.External.NeedsLibraries = true
+	home, err := host.Open(s.home)
+	require.NoError(t, err)
+	defer home.Close()
+
+	_, err = home.Install(t.Context(), b, s.options())
+	require.Equal(t, errkind.Refused, errkind.Of(err))
+	require.Equal(t, s.original, s.libs())
 }

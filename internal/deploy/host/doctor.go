@@ -95,6 +95,9 @@ func (h *Home) Diagnose(idsFile string, stock Stock) (*Report, error) {
 	}
 
 	report := h.newReport()
+	if installed != nil && installed.superseded != "" {
+		installed = nil
+	}
 	report.Installation = installed.String()
 	report.checkModules(h)
 	report.checkPatches()

@@ -97,6 +97,10 @@ func (op *operation) step(what string) error {
 // rolls back on failure, and is idempotent. A home that is incompatible, in use or owned by another user is left
 // unchanged, with an [errkind.Refused] error.
 func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (jars []Jar, err error) {
+	if b.Statement.Predicate.BuildDefinition.External.NeedsLibraries {
+		return nil, refusef("the recipe of %s also replaces libraries, which install would leave as they are; "+
+			"add a 'tarball' to the recipe, and unpack that instead", b.Dir)
+	}
 	set, err := loadInstallSet(b)
 	if err != nil {
 		return nil, err
@@ -113,12 +117,16 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
-	if before != nil && !before.interrupted {
+	switch {
+	case before == nil:
+	case before.superseded != "":
+		if jars, err = op.endSuperseded(set, before); err != nil || options.DryRun {
+			return jars, err
+		}
+	case !before.interrupted:
 		op.warnOfSmallerProfile(b, op.installedProfile())
 		return op.checkSameBundle(set, before)
-	}
-
-	if before != nil {
+	default:
 		if err := op.undoInterrupted(set, before); err != nil {
 			return nil, err
 		}
@@ -146,6 +154,18 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (
 		jars[i].Action = "installed"
 	}
 	return jars, op.replace(set, jars)
+}
+
+// endSuperseded sets the backups of another Kafka version aside, once it is clear that set fits the present one.
+func (op *operation) endSuperseded(set *installSet, old *installation) ([]Jar, error) {
+	jars, err := op.planInstall(set, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return nil, err
+	}
+	if err := op.checkRunning(jars); err != nil || op.DryRun {
+		return jars, err
+	}
+	return jars, op.setAside(old)
 }
 
 // rollbackCommand returns the command that restores the stock jars, in quotation marks.
@@ -344,7 +364,12 @@ func (h *Home) Rollback(ctx context.Context, options Options) (jars []Jar, err e
 	}
 	defer func() { err = errors.Join(err, unlock()) }()
 
-	if installed == nil {
+	if installed != nil && installed.superseded != "" && !options.DryRun {
+		if err := op.setAside(installed); err != nil {
+			return nil, err
+		}
+	}
+	if installed == nil || installed.superseded != "" {
 		for _, f := range h.files {
 			if f.patch != nil {
 				return nil, refusef("%s is patched, but not by 'observer-patch install', so there is no backup; "+

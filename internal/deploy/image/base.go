@@ -14,28 +14,19 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net/http"
 	"os"
 	"path"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/google/go-containerregistry/pkg/authn"
-	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
-	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/safefs"
-	"observer-patch/internal/stall"
 )
 
 // Limits that keep a crafted base image from exhausting disk, memory or time.
@@ -60,130 +51,6 @@ type Base struct {
 	Disguised []string
 }
 
-// Registry configures registry access. Credentials come from the Docker and Podman keychains.
-type Registry struct {
-	// Insecure allows plain HTTP. Loopback addresses do not need it.
-	Insecure bool
-	// Timeout limits how long an upload or a download may make no progress. Zero means two minutes.
-	Timeout time.Duration
-}
-
-// Check returns an [errkind.Invalid] error unless ref is a valid reference to read from. It may omit the registry,
-// which then is Docker Hub, if it has a tag or a digest.
-func (r Registry) Check(ref string) error {
-	_, err := r.parse(ref)
-	return err
-}
-
-// CheckDestination is like [Registry.Check] for a reference to push to. It requires a registry, so that a private build
-// is never published on Docker Hub by accident.
-func (r Registry) CheckDestination(ref string) error {
-	parsed, err := r.parse(ref)
-	switch {
-	case err != nil:
-		return err
-	case strings.Contains(ref, "@"):
-		return errkind.Invalid.Errorf("image %q: the digest is a result of the build; specify only a tag", ref)
-	case parsed.String() != ref:
-		return missingRegistryError(ref, parsed.String())
-	}
-	return nil
-}
-
-func missingRegistryError(ref, example string) error {
-	return errkind.Invalid.Errorf("image %q: include the registry, for example %s", ref, example)
-}
-
-// IsPlainHTTP reports whether the registry of ref responds only to plain HTTP. It is false if it does not respond.
-func (r Registry) IsPlainHTTP(ctx context.Context, ref string) bool {
-	parsed, err := r.parse(ref)
-	if err != nil {
-		return false
-	}
-	challenge, err := transport.Ping(ctx, parsed.Context().Registry, r.transport())
-	return err == nil && challenge.Insecure
-}
-
-// transportPrefix matches the prefixes with which podman, skopeo and buildx say where an image is. They would be
-// mistaken for the name of a registry or of an image on Docker Hub.
-var transportPrefix = regexp.MustCompile(`^([a-z-]+://|(?:oci|dir|oci-archive|docker-archive):)\D`)
-
-// parse parses a reference; see [Registry.Check]. The String method of the result includes the registry.
-func (r Registry) parse(ref string) (name.Reference, error) {
-	if match := transportPrefix.FindStringSubmatch(ref); match != nil {
-		return nil, errkind.Invalid.Errorf("image %q: omit the prefix %q", ref, match[1])
-	}
-
-	options := []name.Option{name.WithDefaultRegistry("")}
-	if r.Insecure {
-		options = append(options, name.Insecure)
-	}
-
-	parsed, err := name.ParseReference(ref, options...)
-	if err != nil {
-		return nil, errkind.Invalid.Errorf("image %q: %w", ref, err)
-	}
-
-	if parsed.Context().RegistryStr() != "" {
-		return parsed, nil
-	}
-
-	if strings.Contains(ref, ".tar:") {
-		return nil, errkind.Invalid.Errorf("image %q: specify an archive by its path, without a tag", ref)
-	}
-
-	qualified := "docker.io/" + ref
-	if !strings.Contains(ref, "/") {
-		qualified = "docker.io/library/" + ref
-	}
-	if !strings.Contains(ref, ":") {
-		// This may be a misspelled path, such as build/base, and anybody could publish an image under that name.
-		return nil, missingRegistryError(ref, qualified+":"+name.DefaultTag)
-	}
-	return r.parse(qualified)
-}
-
-func (r Registry) transport() http.RoundTripper {
-	limited := stall.Transport{Base: remote.DefaultTransport, Limit: cmp.Or(r.Timeout, 2*time.Minute)}
-	return noClaimedDigests{RoundTripper: limited}
-}
-
-// noClaimedDigests removes the Docker-Content-Digest header from downloads. If the Content-Type is that of a signed
-// schema 1 manifest, go-containerregistry trusts this header instead of hashing the content. A malicious registry could
-// then serve any image for a digest.
-type noClaimedDigests struct{ http.RoundTripper }
-
-func (t noClaimedDigests) RoundTrip(r *http.Request) (*http.Response, error) {
-	response, err := t.RoundTripper.RoundTrip(r)
-	if err == nil && r.Method == http.MethodGet {
-		response.Header.Del("Docker-Content-Digest")
-	}
-	return response, err
-}
-
-func (r Registry) options(ctx context.Context) []remote.Option {
-	return []remote.Option{
-		remote.WithContext(ctx), remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithTransport(r.transport()),
-	}
-}
-
-// hasStatus reports whether err is a registry's response with that HTTP status.
-func hasStatus(err error, status int) bool {
-	response, ok := errors.AsType[*transport.Error](err)
-	return ok && response.StatusCode == status
-}
-
-// withAdvice adds advice to an HTTP 401 error, and to the error of a stalled transfer.
-func withAdvice(err error) error {
-	if errors.Is(err, stall.ErrStalled) {
-		return fmt.Errorf("%w; check the connection to the registry, and try again", err)
-	}
-	if hasStatus(err, http.StatusUnauthorized) {
-		return fmt.Errorf("%w; log in with 'docker login', or set REGISTRY_AUTH_FILE to Podman's auth.json", err)
-	}
-	return err
-}
-
 // Open opens a base image. ref is an OCI layout directory, a registry reference, or an archive from 'podman save' or
 // 'docker save', which may be compressed. Local images are copied into temp, which must outlive the result. A blob that
 // does not match its digest is an [errkind.Integrity] error.
@@ -205,7 +72,7 @@ func Open(ctx context.Context, ref string, r Registry, temp string) (*Base, erro
 		return nil, err
 	}
 
-	found, err := remote.Get(parsed, r.options(ctx)...)
+	found, err := remote.Get(parsed, r.options(ctx, parsed)...)
 	if err != nil {
 		return nil, fmt.Errorf("base image %[1]s: %[2]w; if the image exists only on this machine, "+
 			"run 'podman save -o base.tar %[1]s' and use that file", ref, withAdvice(err))
@@ -261,23 +128,6 @@ func checkUnambiguous(manifest remote.Taggable) error {
 			"different images; find out who made it", sha256.Sum256(text))
 	}
 	return nil
-}
-
-// Download caches a remote image in dir, because each layer is read several times.
-func Download(img v1.Image, dir string) (v1.Image, error) {
-	digest, err := img.Digest()
-	if err != nil {
-		return nil, err
-	}
-
-	to, err := layout.Write(dir, empty.Index)
-	if err != nil {
-		return nil, err
-	}
-	if err := to.AppendImage(img); err != nil {
-		return nil, fmt.Errorf("download the base image: %w", withAdvice(err))
-	}
-	return to.Image(digest)
 }
 
 // openLocal copies the image into the directory private, so that it cannot change after its digests are verified.

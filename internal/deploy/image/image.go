@@ -165,7 +165,7 @@ func (s Spec) buildPlatform(
 		return fmt.Errorf("digest of the base image: %w", err)
 	}
 	if s.Base.Name != "" {
-		if base, err = Download(base, filepath.Join(temp, "base")); err != nil {
+		if base, err = Download(ctx, base, filepath.Join(temp, "base")); err != nil {
 			return err
 		}
 	}

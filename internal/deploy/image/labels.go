@@ -12,6 +12,9 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
+// VersionLabel has the Kafka version, unless the user sets it.
+const VersionLabel = "org.opencontainers.image.version"
+
 // reservedLabels are the prefixes of the labels that record how an image was built.
 var reservedLabels = []string{"observer-patch.", "org.opencontainers.image.base."}
 
@@ -57,7 +60,7 @@ func bundleLabels(s bundle.Statement) map[string]string {
 	labels := map[string]string{
 		"org.opencontainers.image.title":       Title,
 		"org.opencontainers.image.description": description,
-		"org.opencontainers.image.version":     d.External.Release,
+		VersionLabel:                           d.External.Release,
 		"observer-patch.generation":            fmt.Sprint(d.Internal.Generation),
 		"observer-patch.hooks.sha256":          d.Internal.HooksSHA256,
 		"observer-patch.profile":               d.External.Profile,

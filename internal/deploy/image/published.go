@@ -19,7 +19,7 @@ func (r Registry) Resolve(ctx context.Context, ref string) (string, error) {
 		return "", err
 	}
 
-	found, err := remote.Get(parsed, r.options(ctx)...)
+	found, err := remote.Get(parsed, r.options(ctx, parsed)...)
 	if err != nil {
 		return "", withAdvice(err)
 	}
@@ -32,7 +32,7 @@ func (r Registry) CheckPush(ref string) error {
 	if err != nil {
 		return err
 	}
-	return withAdvice(remote.CheckPushPermission(parsed, authn.DefaultKeychain, r.transport()))
+	return withAdvice(remote.CheckPushPermission(parsed, authn.DefaultKeychain, r.transport(parsed)))
 }
 
 // IsPublished reports whether ref points to the index with the given digest, and all manifests of that index exist in
@@ -43,7 +43,7 @@ func (r Registry) IsPublished(ctx context.Context, ref, digest string, key *ecds
 		return false, err
 	}
 
-	published, err := isPublished(parsed, digest, key, r.options(ctx))
+	published, err := isPublished(parsed, digest, key, r.options(ctx, parsed))
 	if hasStatus(err, http.StatusNotFound) {
 		return false, nil
 	}

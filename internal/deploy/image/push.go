@@ -41,8 +41,8 @@ func (r *Result) Push(ctx context.Context, ref string, registry Registry, key *e
 
 func (r *Result) push(ctx context.Context, to name.Reference, registry Registry, key *ecdsa.PrivateKey) error {
 	repo := to.Context()
-	options := registry.options(ctx)
-	upload := append(slices.Clone(options), remote.WithTransport(noFallbackTags{RoundTripper: registry.transport()}))
+	options := registry.options(ctx, to)
+	upload := append(slices.Clone(options), remote.WithTransport(noFallbackTags{RoundTripper: registry.transport(to)}))
 
 	digests := []string{r.Digest}
 	for n, img := range r.images {

@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 
@@ -22,8 +21,10 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/static"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"golang.org/x/crypto/ssh"
+	"golang.org/x/text/encoding"
 
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/textutil"
 )
 
 // cosign's signature format, which admission policies read (sigstore/cosign, specs/SIGNATURE_SPEC.md).
@@ -35,7 +36,7 @@ const (
 // ReadKey reads an unencrypted OpenSSH or PEM private key. Only ECDSA P-256 is accepted, which all admission
 // controllers support. Errors are [errkind.Invalid].
 func ReadKey(file string) (*ecdsa.PrivateKey, error) {
-	text, err := os.ReadFile(file)
+	text, err := textutil.ReadFile(file, maxPEMBytes, encoding.Nop)
 	if err != nil {
 		return nil, errkind.Invalid.Errorf("signing key: %w", err)
 	}

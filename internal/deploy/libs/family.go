@@ -84,7 +84,7 @@ func (p *Plan) expandFamilies(ctx context.Context, classPaths []classPath) ([]Li
 		}
 		taken = append(taken, members...)
 
-		if len(wanted) == before {
+		if len(wanted) == before && !slices.ContainsFunc(members, p.wouldUpgrade(family.Rule)) {
 			p.markObsolete(family.Rule)
 		}
 	}
@@ -122,6 +122,18 @@ func (p *Plan) download(ctx context.Context, wanted []bundle.Coordinates) ([]Lib
 		libraries = append(libraries, Library{File: files[c], Coordinates: c, Licenses: licenses})
 	}
 	return libraries, nil
+}
+
+// wouldUpgrade returns whether a family would upgrade an artifact if the given rule were removed. That rule is then a
+// pin, and is needed even though it changes nothing.
+func (p *Plan) wouldUpgrade(rule string) func(bundle.Coordinates) bool {
+	own, _ := lo.Find(p.options.Families, func(f Family) bool { return f.Rule == rule })
+	return func(c bundle.Coordinates) bool {
+		return slices.ContainsFunc(p.options.Families, func(f Family) bool {
+			isWider := own.Group == "" || len(f.Group) < len(own.Group)
+			return isWider && f.hasGroupOf(c) && isOlder(c.Version, f.Version)
+		})
+	}
 }
 
 func (p *Plan) markObsolete(rule string) {

@@ -64,6 +64,37 @@ func TestFamilies(t *testing.T) {
 	}
 }
 
+func TestAPinWithinAnUpgradedGroupIsNotObsolete(t *testing.T) {
+	pinned := hosttest.Library("web.ee:servlet:12.1", "web/servlet")
+	for name, pin := range map[string]func(*planSpec){
+		"an artifact": func(spec *planSpec) {
+			spec.Libraries = []libs.Library{{File: jarFile(t, "servlet-12.1.jar", pinned).file, Rule: "pin"}}
+		},
+		"a subgroup": func(spec *planSpec) {
+			spec.Families = append(spec.Families, libs.Family{Rule: "pin", Group: "web.ee", Version: "12.1"})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			spec := specWithLibraries(t, nil, jarFile(t, "k/libs/servlet-12.1.jar", pinned),
+				jarFile(t, "k/libs/io-12.1.jar", hosttest.Library("web:io:12.1", "web/io")))
+			spec.Licenses = func(context.Context, bundle.Coordinates) ([]string, error) { return nil, nil }
+			spec.Download = func(_ context.Context, wanted []bundle.Coordinates) (map[bundle.Coordinates]string, error) {
+				upgrade := jarFile(t, "io-12.5.jar", hosttest.Library("web:io:12.5", "web/io"))
+				return map[bundle.Coordinates]string{wanted[0]: upgrade.file}, nil
+			}
+			pin(&spec)
+			alone, err := plan(t, spec)
+			require.NoError(t, err)
+			assert.Equal(t, []string{"pin"}, alone.Obsolete)
+
+			spec.Families = append(spec.Families, libs.Family{Rule: "upgrade", Group: "web", Version: "12.5"})
+			withUpgrade, err := plan(t, spec)
+			require.NoError(t, err)
+			assert.Empty(t, withUpgrade.Obsolete)
+		})
+	}
+}
+
 // Fulfills reports whether the jars that are present have at least the version that a rule requires. A rule without an
 // artifact applies to the entire group.
 func TestFulfills(t *testing.T) {

@@ -359,7 +359,9 @@ func (p *Plan) Inventory() ([]bundle.Library, error) {
 		p.warnAboutCopies(name, l)
 		jars = append(jars, l)
 	}
-	p.Unidentified = lo.FilterMap(jars, func(l bundle.Library, _ int) (string, bool) { return l.Path, l.Evidence == "" })
+	p.Unidentified = lo.FilterMap(jars, func(l bundle.Library, _ int) (string, bool) {
+		return l.Path, l.Evidence == "" && !bundle.IsPartOfJDK(l.Path)
+	})
 	return jars, nil
 }
 

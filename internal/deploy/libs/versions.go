@@ -47,6 +47,9 @@ func (p *Plan) checkRequest(old, library contents) error {
 			rule, old.Path)
 	}
 
+	if p.wouldUpgrade(rule)(old.Coordinates) {
+		return nil
+	}
 	if isDowngrade {
 		p.Obsolete = lo.Union(p.Obsolete, []string{rule}) // warnAboutVersions adds the warning
 	} else if old.SHA256 == library.SHA256 {

@@ -59,6 +59,8 @@ type Contents struct {
 	Created string
 	// Supplier is the organization that the SBOM gives as the supplier of the patched jars. It may be empty.
 	Supplier string
+	// NeedsLibraries is [External.NeedsLibraries].
+	NeedsLibraries bool
 	// Sources lists the sources jars if the code came from Maven. Commit is set instead if it came from git. Repository
 	// is then the URL from which the tag was cloned, without credentials.
 	Sources    []maven.Artifact

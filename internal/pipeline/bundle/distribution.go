@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	cdx "github.com/CycloneDX/cyclonedx-go"
@@ -122,10 +123,15 @@ func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed [
 	}
 
 	bom.Components = &parts
-	unlicensed = lo.FilterMap(parts, func(c cdx.Component, _ int) (string, bool) { return c.BOMRef, c.Licenses == nil })
+	unlicensed = lo.FilterMap(parts, func(c cdx.Component, _ int) (string, bool) {
+		return c.BOMRef, c.Licenses == nil && !IsPartOfJDK(c.BOMRef)
+	})
 	document, err = encodeSBOM(bom, cmp.Or(d.Supplier, b.Statement.Predicate.BuildDefinition.External.Supplier))
 	return document, unlicensed, err
 }
+
+// IsPartOfJDK reports whether a path is that of the only jar in a JDK. Scanners cover it with the JDK itself.
+func IsPartOfJDK(name string) bool { return strings.HasSuffix(name, "/lib/jrt-fs.jar") }
 
 // component returns the SBOM component for l. It reuses the matching entry of built, the components of the bundle's
 // SBOM, because those entries record the pedigree of the patched jars.

@@ -80,6 +80,8 @@ type External struct {
 	With []Resource `json:"with,omitempty"`
 	// Replacements is set for images and tarballs only (--replace-library).
 	Replacements []Replacement `json:"replacedLibraries,omitempty"`
+	// NeedsLibraries is set if the bundle comes from a recipe that also replaces libraries.
+	NeedsLibraries bool `json:"needsLibraries,omitempty"`
 	// Supplier is the supplier in the bundle's SBOM (--supplier), or empty.
 	Supplier string `json:"supplier,omitempty"`
 	// Proof records that the build passed verification. It is always "proven".
@@ -128,6 +130,8 @@ func (c Contents) provenance() ([]byte, error) {
 		Scala:    c.Target.Scala,
 		Supplier: c.Supplier,
 		Proof:    "proven",
+
+		NeedsLibraries: c.NeedsLibraries,
 	}
 	if !c.CustomPatch {
 		definition.External.Profile = string(c.Target.Profile)

@@ -10,12 +10,19 @@ import (
 	"os/exec"
 	"path/filepath"
 
+	"golang.org/x/text/encoding"
+
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/internal/safefs"
+	"observer-patch/internal/textutil"
 )
 
 // namespace prevents reuse of signatures made for other purposes (OpenSSH PROTOCOL.sshsig).
 const namespace = "observer-patch"
+
+// maxKeyFileBytes limits a key, and a file of allowed signers.
+const maxKeyFileBytes = 16 << 20
 
 // SignatureSuffix is appended to a file's name to form the name of its signature file.
 const SignatureSuffix = ".sig"
@@ -28,8 +35,7 @@ func SignFile(ctx context.Context, file, key string) error {
 		return err
 	}
 
-	sign := []string{"-Y", "sign", "-q", "-f", key, "-n", namespace, "--", file}
-	if _, err := toolchain.Run(ctx, toolchain.Command{Path: "ssh-keygen", Args: sign}); err != nil {
+	if err := signWith(ctx, key, file); err != nil {
 		return fmt.Errorf("sign %s: %w", filepath.Base(file), err)
 	}
 	return nil
@@ -47,8 +53,7 @@ func CheckKey(ctx context.Context, key string) error {
 	}
 
 	// Without a file argument, ssh-keygen signs its standard input, which is empty here.
-	sign := []string{"-Y", "sign", "-q", "-f", key, "-n", namespace}
-	if _, err := toolchain.Run(ctx, toolchain.Command{Path: "ssh-keygen", Args: sign}); err != nil {
+	if err := signWith(ctx, key); err != nil {
 		return errkind.Invalid.Errorf("--sign %s: %w\n"+
 			"Signing needs OpenSSH 8.1 or later, a key that only you can read, and a passwd entry for your user ID", key, err)
 	}
@@ -65,13 +70,51 @@ func CheckFileSignature(ctx context.Context, file, allowed, signer string) error
 	return errkind.Integrity.Wrap(checkSignature(ctx, content, file+SignatureSuffix, allowed, signer))
 }
 
-func checkSignature(ctx context.Context, content io.Reader, signatureFile, allowed, signer string) error {
-	_, err := toolchain.Run(ctx, toolchain.Command{
-		Path:  "ssh-keygen",
-		Stdin: content,
-		Args:  []string{"-Y", "verify", "-f", allowed, "-I", signer, "-n", namespace, "-s", signatureFile},
+func signWith(ctx context.Context, key string, files ...string) error {
+	return withPlainText(key, func(key string) error {
+		args := append([]string{"-Y", "sign", "-q", "-f", key, "-n", namespace, "--"}, files...)
+		_, err := toolchain.Run(ctx, toolchain.Command{Path: "ssh-keygen", Args: args})
+		return err
 	})
-	return err
+}
+
+func checkSignature(ctx context.Context, content io.Reader, signatureFile, allowed, signer string) error {
+	return withPlainText(allowed, func(allowed string) error {
+		_, err := toolchain.Run(ctx, toolchain.Command{
+			Path:  "ssh-keygen",
+			Stdin: content,
+			Args:  []string{"-Y", "verify", "-f", allowed, "-I", signer, "-n", namespace, "-s", signatureFile},
+		})
+		return err
+	})
+}
+
+// withPlainText passes a key or a signers file to use. ssh-keygen accepts only UTF-8 in which each line ends with a
+// newline, so a file in another form is replaced with a private, temporary copy.
+func withPlainText(file string, use func(file string) error) (err error) {
+	content, err := safefs.ReadStream(file, maxKeyFileBytes)
+	if err != nil {
+		return err
+	}
+	text, err := textutil.Decode(content, encoding.Nop)
+	if err != nil {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	text = append(bytes.TrimSpace(textutil.UnixLines(text)), '\n')
+	if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() && bytes.Equal(text, content) {
+		return use(file)
+	}
+
+	plain, err := os.CreateTemp("", "observer-patch-key-")
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.Remove(plain.Name())) }()
+	_, err = plain.Write(text)
+	if err := errors.Join(err, plain.Close()); err != nil {
+		return err
+	}
+	return use(plain.Name())
 }
 
 // CheckSignature verifies that the principal signer signed SHA256SUMS, and thus every file. allowed is the path of

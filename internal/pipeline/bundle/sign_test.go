@@ -11,6 +11,7 @@ import (
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
+	"observer-patch/test/framework/savedtext"
 )
 
 func TestCheckSignature(t *testing.T) {
@@ -46,4 +47,32 @@ func TestCheckSignature(t *testing.T) {
 	require.NoError(t, os.WriteFile(sums, []byte("changed\n"), 0o644))
 	assert.Equal(t, errkind.Integrity, errkind.Of(open().CheckSignature(ctx, list, "alice")),
 		"the checksums changed after signing")
+}
+
+func TestKeysAndSignersAreReadAsTheyAreSaved(t *testing.T) {
+	key := filepath.Join(t.TempDir(), "key")
+	generate := toolchain.Command{Path: "ssh-keygen", Args: []string{"-q", "-t", "ecdsa", "-N", "", "-f", key}}
+	_, err := toolchain.Run(t.Context(), generate)
+	require.NoError(t, err)
+	private, err := os.ReadFile(key)
+	require.NoError(t, err)
+	public, err := os.ReadFile(key + ".pub")
+	require.NoError(t, err)
+	signed := filepath.Join(t.TempDir(), SumsFile)
+	require.NoError(t, os.WriteFile(signed, []byte("sums\n"), 0o644))
+
+	savedtext.Each(t, string(private), func(t *testing.T, key string) {
+		temp := t.TempDir()
+		t.Setenv("TMPDIR", temp)
+		require.NoError(t, CheckKey(t.Context(), key))
+		require.NoError(t, SignFile(t.Context(), signed, key))
+		copies, err := os.ReadDir(temp)
+		require.NoError(t, err)
+		assert.Empty(t, copies)
+	})
+	require.NoError(t, SignFile(t.Context(), signed, key))
+	savedtext.Each(t, "release "+string(public), func(t *testing.T, allowed string) {
+		assert.NoError(t, CheckFileSignature(t.Context(), signed, allowed, "release"))
+		assert.Error(t, CheckFileSignature(t.Context(), signed, allowed, "other"))
+	})
 }

@@ -22,7 +22,7 @@ func (c *Contents) CopyBuildEnvironment(claimed Statement) {
 	c.Gradle = d.Internal.Gradle
 	c.Verdict.Gradle = c.Gradle
 	c.Unconfined, c.Created = d.Internal.Unconfined, d.Internal.Created
-	c.Supplier = d.External.Supplier
+	c.Supplier, c.NeedsLibraries = d.External.Supplier, d.External.NeedsLibraries
 	tag, _ := claimed.gitTag()
 	c.Repository = strings.TrimSuffix(strings.TrimPrefix(tag.URI, gitPrefix), tagSeparator+c.Target.Release.Tag)
 

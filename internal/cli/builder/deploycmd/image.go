@@ -25,10 +25,13 @@ type imageOptions struct {
 	labels    []string
 	supplier  cmdutil.Supplier
 	dryRun    bool
+	overwrite bool
 	libraries libraryFlags
 	signature cmdutil.SignatureFlags
 	format    cli.Format
 }
+
+const overwriteUsage = "push even if the tag has another Kafka version, or more platforms"
 
 // NewImage returns the image command.
 func NewImage(env *cmdutil.Env) *cobra.Command {
@@ -57,6 +60,7 @@ For a signed image, use 'observer-patch release'. For details, see 'observer-pat
 	f.StringVar(&o.Tarball, "tarball", "", "Kafka's binary distribution (.tgz), for a base image with only a JRE")
 	f.StringVar(&o.SHA512, "sha512", "", "the expected SHA-512 of --tarball: the digest, or upstream's .sha512 file")
 	f.StringVar(&o.Push, "push", "", "push the image to a registry under this name")
+	f.BoolVar(&o.overwrite, "overwrite", false, overwriteUsage)
 	f.StringVar(&o.Out, "out", "", "write the image to this file, for 'podman load' or 'docker load'")
 	f.StringSliceVar(&o.Platforms, "platform", nil,
 		"build only these platforms, such as linux/arm64")
@@ -122,7 +126,7 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) er
 	if err != nil {
 		return err
 	}
-	packager.DryRun, packager.Supplier = o.dryRun, string(o.supplier)
+	packager.DryRun, packager.Overwrite, packager.Supplier = o.dryRun, o.overwrite, string(o.supplier)
 
 	bundle, err := o.signature.Open(ctx, dir)
 	if err != nil {

@@ -51,6 +51,7 @@ after changing the recipe.`,
 	f.BoolVar(&o.Update, "update", false, "update the lock file to the current inputs and the newest base image")
 	f.BoolVar(&o.NoPush, "no-push", false, "write only local files")
 	f.StringVar(&o.push, "push", "", "push the image under this name instead of the recipe's")
+	f.BoolVar(&o.Overwrite, "overwrite", false, overwriteUsage)
 	o.file.AddFlags(cmd)
 	o.compiler.AddFlags(f)
 	o.format.AddFlag(cmd)
