@@ -49,8 +49,6 @@ anchors:
   replace: "logManager.truncateTo(util.Map.of(topicPartition, offset), isFuture)"
   older:
   - {releases: "<4.4", from: "util.Map.of(topicPartition, offset), isFuture", to: "Map(topicPartition -> offset), isFuture = isFuture"}
-- hunk: move-files/resume
-  after: "updateHighWatermark(log)"
 - hunk: move-files
   at: "if (log.exists(_.logEndOffset == futurePartitionLog.logEndOffset))"
   replace: log.exists(_.logEndOffset == futurePartitionLog.logEndOffset)

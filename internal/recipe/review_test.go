@@ -48,6 +48,7 @@ func TestReview(t *testing.T) {
 			name: "the base image already has the requested library version",
 			history: func(w *workspace) {
 				w.replace(DefaultFile, "advisories: warn", "libraries: {org.slf4j: 1.7}")
+				w.cacheJars() // the bundle now says that it needs libraries
 				released(w)
 			},
 			want: []FindingKind{ObsoleteLibrary},

@@ -220,10 +220,6 @@ else UPSTREAM
 checkpointIfLowered(UPSTREAM)
 // endregion
 
-// region move-files/resume: a power loss can have left a gap in the part of a copy that was not flushed
-if (isFutureReplica && hasObserverList && log.recoveryPoint < log.logEndOffset) truncateTo(log.recoveryPoint, isFuture = true)
-// endregion
-
 // region move-files: Kafka moves only the records to another log directory
 (UPSTREAM && log.exists { current =>
   val mayMove = !ObserverOldCopy.existsIn(current.dir) // hard links cannot follow

@@ -33,6 +33,10 @@ def isStarting: Boolean = !highWatermarkCheckPointThreadStarted.get
 
 // endregion
 
+// region move-files/resume: a power loss can have left a gap in the part of a copy that was not flushed
+logManager.allLogs.asScala.filter(_.isFuture).foreach(copy => copy.truncateTo(copy.recoveryPoint))
+// endregion
+
 // region move-files: a crash can strike after the controller has heard of a move, and before the copy is complete
 def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = topics.topicsById.values.forEach { topic =>
   topic.partitions.forEach { (id, partition) =>
@@ -41,8 +45,11 @@ def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = to
     val isAssigned = !copy.isEmpty && partition.replicas.contains(config.brokerId) &&
       !logManager.directoryId(copy.get.parentDir).filter(_ == partition.directory(config.brokerId)).isEmpty
     if (isAssigned && !log.isEmpty) {
-      val needsCopy = logDirFailureChannel.hasOfflineLogDir(log.get.parentDir) || copy.get.logEndOffset > log.get.logEndOffset
-      if (needsCopy) ObserverCell.copyAll(log.get.dir, copy.get.dir) else logManager.asyncDelete(tp, true, true, false)
+      if (logDirFailureChannel.hasOfflineLogDir(log.get.parentDir))
+        throw new KafkaStorageException(s"Cannot end the move of $tp; repair ${log.get.parentDir}, or remove it from log.dirs")
+      // Either log can have lost records, so the copy is set aside and reported.
+      new ObserverOldCopy().keep(copy.get.dir, 0, 0)
+      logManager.asyncDelete(tp, true, true, true)
     }
   }
 }

@@ -108,6 +108,9 @@ func TestAMissingPermissionComesWithItsCommand(t *testing.T) {
 		require.Equal(c.T, &advice.ACL{Resource: "CLUSTER", Operation: "DESCRIBE_CONFIGS"}, granted)
 		c.Run(exit.Refused, "lag", "--operation DESCRIBECONFIGS --cluster")
 
+		deny(c, kafka.OnTopics([]string{kafka.Wildcard}, kafka.OpRead))
+		c.RunReadOnly(exit.Refused, "elect --dry-run", "--operation READ --topic '*'")
+
 		deny(c, kafka.ToReadGroups(kafka.Wildcard))
 		c.RunReadOnly(exit.Refused, "elect --dry-run",
 			"kafka-acls.sh --add --allow-principal User:NAME --operation READ --group '*'")

@@ -86,10 +86,14 @@ func (plan *Plan) question() string {
 	return "End the hanging transactions, and rewind the stopped groups that are beyond the ends of the elected logs?"
 }
 
-// Needs returns the permissions that an election of all partitions needs, if transactions are open.
+// Needs returns the permissions that an election of all partitions needs, if transactions are open. They cover the
+// topics that are created before the outage too, unless the operator works with the visible ones.
 func Needs(s *kafka.Snapshot) []kafka.Permission {
 	all := lo.Map(s.Topics, func(t kafka.Topic, _ int) string { return t.Name })
-	needs := slices.Concat(needsAlways(s), kafka.OnTopics(all, kafka.OpAlterConfigs))
+	if !s.Visibility.Accepted {
+		all = append(all, kafka.Wildcard)
+	}
+	needs := slices.Concat(needsAlways(s), kafka.OnTopics(all, kafka.OpRead, kafka.OpAlterConfigs))
 	if s.Topic(txn.StateTopic) != nil {
 		needs = append(needs, kafka.ToEndTransactions(s)...)
 	}

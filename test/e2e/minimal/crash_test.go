@@ -82,4 +82,7 @@ func TestACrashAtTheEndOfAMoveKeepsTheLog(t *testing.T) {
 	c.Restart(1, 4)
 	c.requireKept(topic, acknowledged, 1, 4)
 	require.Equal(t, source, filepath.Dir(c.ReplicaDir(c, 4, topic)))
+	setAside := c.ObserverState(4)["old-copy."+topic+"-0"]
+	require.Equal(t, target, filepath.Dir(setAside))
+	require.Equal(t, acknowledged, framework.ReadBatches(t, filepath.Join(setAside, "00000000000000000000.log")))
 }

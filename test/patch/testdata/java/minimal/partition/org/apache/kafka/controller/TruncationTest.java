@@ -17,14 +17,17 @@ import java.util.Optional;
 import java.util.Set;
 
 import kafka.server.ReplicaFetcherThread;
+import kafka.server.ReplicaManager;
 
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.compress.Compression;
+import org.apache.kafka.common.errors.KafkaStorageException;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.common.metadata.PartitionRecord;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
+import org.apache.kafka.image.TopicsImage;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverOldCopy;
 import org.apache.kafka.server.ResultWithPartitions;
@@ -293,49 +296,48 @@ public class TruncationTest extends PartitionFixture {
         assertTrue(refusal().startsWith(other) && Files.exists(refusal()));
     }
 
-    @ParameterizedTest
-    @CsvSource(delimiter = '|', textBlock = """
-        # the controller knows of the move | end of the log | its directory has failed | the copy stays
-        true  | 12 | false | false
-        true  | 11 | false | false
-        true  | 10 | false | true
-        true  | 12 | true  | true
-        false | 12 | false | true
-        """)
+    /** Starts a move, and returns the metadata in which the controller has heard of it, or has not. */
     @SuppressWarnings("unchecked")
-    public void aCopyReplacesOnlyAWorseLogAfterACrash(boolean isAssigned, long end, boolean hasFailed, boolean stays) {
+    private TopicsImage interruptMove(boolean isAssigned) {
         observeTwoEpochs(Map.of());
-        String other = startMove();
-        appendAsFollower(11, 3);
-        var log = partition().localLogOrException();
-        log.truncateTo(end);
         Uuid directory = Uuid.randomUuid();
-        ((scala.collection.mutable.Map<String, Uuid>) Reflect.call(logManager(), "directoryIds")).put(other, directory);
-        var assignment = new PartitionRecord().setReplicas(List.of(LEADER))
-            .setDirectories(List.of(isAssigned ? directory : Uuid.randomUuid()));
+        ((scala.collection.mutable.Map<String, Uuid>) Reflect.call(logManager(), "directoryIds")).put(startMove(), directory);
+        return topicsWith(new PartitionRecord().setReplicas(List.of(LEADER))
+            .setDirectories(List.of(isAssigned ? directory : Uuid.randomUuid())));
+    }
 
-        withReplicaManager(replicas -> {
-            when(logDirFailures.hasOfflineLogDir(log.parentDir())).thenReturn(hasFailed);
-            replicas.cancelIncompleteMoves(topicsWith(assignment));
-        });
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    public void aCopyIsSetAsideInsteadOfReplacingTheLog(boolean isAssigned) throws IOException {
+        TopicsImage topics = interruptMove(isAssigned);
+        var copy = logManager().getLog(topicPartition(), true).get();
 
-        var copy = logManager().getLog(topicPartition(), true);
-        assertEquals(stays, copy.isDefined());
-        if (stays) assertEquals(isAssigned, Files.exists(copy.get().dir().toPath().resolve("observer-committed")));
+        withReplicaManager(replicas -> replicas.cancelIncompleteMoves(topics));
+
+        assertEquals(!isAssigned, logManager().getLog(topicPartition(), true).isDefined());
+        assertEquals(isAssigned, copy.dir().getName().endsWith("-stray") && ObserverOldCopy.existsIn(copy.dir()));
+    }
+
+    @Test
+    public void aMoveFromAFailedDirectoryIsLeftAlone() {
+        TopicsImage topics = interruptMove(true);
+        when(logDirFailures.hasOfflineLogDir(partition().localLogOrException().parentDir())).thenReturn(true);
+
+        withReplicaManager(replicas -> assertThrows(KafkaStorageException.class, () -> replicas.cancelIncompleteMoves(topics)));
+
+        assertTrue(logManager().getLog(topicPartition(), true).isDefined());
     }
 
     @Test
     public void aMoveResumesFromWhatWasFlushed() {
-        observeTwoEpochs(Map.of());
-        startMove();
+        interruptMove(false);
         var copy = logManager().getLog(topicPartition(), true).get();
         for (long offset = 11; offset < 14; offset++) {
             copy.appendAsFollower(MemoryRecords.withRecords(offset, Compression.NONE, 3, new SimpleRecord(new byte[1])), 3);
             if (offset == 11) copy.flush(false);
         }
 
-        restart(5);
-        partition().createLogIfNotExists(false, true, offsetCheckpoints(), topicId(), Option.empty());
+        withReplicaManager(ReplicaManager::startup);
 
         assertEquals(12, copy.logEndOffset());
     }
