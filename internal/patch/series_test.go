@@ -103,6 +103,45 @@ func TestRandomSeriesAgreesWithGit(t *testing.T) {
 	}
 }
 
+// git apply itself ignores some stray lines, so the oracle is the file from which git has made the diff.
+func TestAStrayLineNeverDropsAChange(t *testing.T) {
+	dir := t.TempDir()
+	git(t, dir, "", "init", "-q")
+	write := func(changed string) fstest.MapFS {
+		for _, name := range []string{"A.java", "B.java"} {
+			var text strings.Builder
+			for line := range 40 {
+				fmt.Fprintln(&text, name, line, strings.Repeat(changed, line%12/11))
+			}
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text.String()), 0o644))
+		}
+		git(t, dir, "", "add", "-A")
+		git(t, dir, "", "commit", "-qm", "Fix")
+		return sourcesIn(t, dir)
+	}
+	base, want := write(""), write("fixed")
+	strays := []string{"# the fix\n", "\n", "...\n", "-- \n", "```\n", "> a quote\n", "Index: A.java\n", "\\ a remark\n"}
+
+	random := rand.New(rand.NewPCG(1, 1))
+	for _, diff := range []string{git(t, dir, "", "diff", "HEAD~"), git(t, dir, "", "format-patch", "--stdout", "-1")} {
+		for range 2000 {
+			lines := slices.Collect(strings.Lines(diff))
+			for range 1 + random.IntN(2) {
+				lines = slices.Insert(lines, random.IntN(len(lines)+1), strays[random.IntN(len(strays))])
+			}
+			damaged := strings.Join(lines, "")
+			tree, err := patch.ApplyDiff(base, []byte(damaged))
+			if err != nil {
+				continue
+			}
+			require.Len(t, tree.Files, len(want), damaged)
+			for _, file := range tree.Files {
+				require.Equal(t, string(want[file.Path].Data), string(file.After), damaged)
+			}
+		}
+	}
+}
+
 func TestHunkAtAnotherLine(t *testing.T) {
 	const fix = "--- a/a/F.scala\n+++ b/a/F.scala\n@@ -9,3 +9,3 @@\n a\n-b\n+B\n c\n"
 	tree, err := patch.ApplyDiff(fileSystem([]byte("x\na\nb\nc\ny\n")), []byte(fix))
