@@ -165,7 +165,7 @@ func (o *acceptLossOptions) printTransactions(env *cmdutil.Env) error {
 	}
 	report(fencedText, r.Fenced)
 	report("These producers could not be fenced, so restart them: %s.", r.Unfenced)
-	report(hangingText, lo.UniqMap(r.Hanging, func(t txn.Transaction, _ int) string { return t.String() }))
+	report(hangingText, lo.Uniq(lo.Map(r.Hanging, func(t txn.Transaction, _ int) string { return t.String() })))
 	return err
 }
 

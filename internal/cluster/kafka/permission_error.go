@@ -59,7 +59,7 @@ func (s *Snapshot) ExplainUnread(err error) error {
 		return err
 	}
 	grants := GrantSteps(missing, s.Address)
-	return errors.Join(err, advice.ErrorWithSteps("An administrator can grant that, unless a DENY rule forbids it", grants))
+	return errors.Join(err, advice.ErrorWithSteps("An administrator can grant that unless a DENY rule forbids it", grants))
 }
 
 func newPermissionError(missing []Permission, address, problem string) *PermissionError {

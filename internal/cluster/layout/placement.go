@@ -212,9 +212,10 @@ func parseAssignment(entry []byte) (a Assignment, err error) {
 	if slices.Contains(slices.Concat(written.Replicas, written.Observers), nil) {
 		return a, fmt.Errorf("%s: a list of brokers contains null", a)
 	}
-	a.Replicas = lo.FromSlicePtr(written.Replicas)
+	broker := func(id *int32, _ int) int32 { return *id }
+	a.Replicas = lo.Map(written.Replicas, broker)
 	if written.Observers != nil {
-		a.Observers = lo.FromSlicePtr(written.Observers)
+		a.Observers = lo.Map(written.Observers, broker)
 	}
 
 	sorted := slices.Sorted(slices.Values(a.Replicas))

@@ -48,7 +48,7 @@ func TestParseErrors(t *testing.T) {
 		{name: "a misspelled field of an entry", text: assignments(`"partiton":1`), want: `line 3: unknown field "partiton"`},
 		{name: "a null observer", text: assignments(`"partition":1,"replicas":[1],"observers":[null]`), want: "line 3: t-1"},
 		{name: "a repeated key", text: assignments(`"partition":1,"Partition" :2`), want: `line 3: "Partition" is repeated`},
-		{name: "a repeated list", text: "{\"partitions\":[{}],\n\"partitions\":[]}", want: `line 2: "partitions" is repeated`},
+		{name: "two lists", text: "{\"partitions\":[{}],\n\"partitions\":[]}", want: `line 2: "partitions" is repeated`},
 		{name: "typographic quotes", text: "{\n“version”:1}", want: "line 2: unexpected '“'"},
 		{name: "a misplaced rack", text: "{\"replicas\":[\n{\"count\":1,\"rack\":\"a\"}]}", want: "line 2: unknown field"},
 		{name: "a null rack", text: `{"replicas":[{"count":1,"constraints":{"rack":null}}]}`, want: `"rack" is empty`},

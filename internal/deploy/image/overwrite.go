@@ -50,7 +50,8 @@ func (r Registry) CheckOverwrite(ctx context.Context, ref string, next Content) 
 		return refusef("%s has version %s, which this push would replace with %s; choose another tag, %s",
 			ref, textutil.Sanitize(present.Version), next.Version, remedy)
 	}
-	if dropped := lo.Without(present.architectures(), next.architectures()...); len(next.Platforms) > 0 && len(dropped) > 0 {
+	dropped := lo.Without(present.architectures(), next.architectures()...)
+	if len(next.Platforms) > 0 && len(dropped) > 0 {
 		return refusef("%s has an image for %s, which this push would drop; add that platform, choose another tag, %s",
 			ref, textutil.Sanitize(textutil.JoinAnd(dropped)), remedy)
 	}
@@ -58,9 +59,9 @@ func (r Registry) CheckOverwrite(ctx context.Context, ref string, next Content) 
 }
 
 func (c Content) architectures() []string {
-	return lo.UniqMap(c.Platforms, func(p platforms.Platform, _ int) string {
+	return lo.Uniq(lo.Map(c.Platforms, func(p platforms.Platform, _ int) string {
 		return withoutVariant(platforms.Format(platforms.Normalize(p)))
-	})
+	}))
 }
 
 func contentOf(found *remote.Descriptor) (Content, error) {

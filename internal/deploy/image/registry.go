@@ -110,7 +110,8 @@ func (r Registry) parse(ref string) (name.Reference, error) {
 }
 
 func (r Registry) transport(ref name.Reference) http.RoundTripper {
-	limited := stall.Transport{Base: trustingTransport(ref.Context().RegistryStr()), Limit: cmp.Or(r.Timeout, 2*time.Minute)}
+	base := trustingTransport(ref.Context().RegistryStr())
+	limited := stall.Transport{Base: base, Limit: cmp.Or(r.Timeout, 2*time.Minute)}
 	return noClaimedDigests{RoundTripper: limited}
 }
 

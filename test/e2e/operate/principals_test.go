@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -35,7 +34,12 @@ type principal struct {
 }
 
 // withFullView returns the exit code of a command that needs only to see all topics.
-func (p principal) withFullView() int { return lo.Ternary(len(p.hidden) == 0, exit.Done, exit.Refused) }
+func (p principal) withFullView() int {
+	if len(p.hidden) > 0 {
+		return exit.Refused
+	}
+	return exit.Done
+}
 
 func principals() []principal {
 	toMonitor := []kadm.ACLOperation{kadm.OpDescribe, kadm.OpDescribeConfigs}
@@ -164,8 +168,8 @@ func (o operator) checkWatch(p principal) {
 	address := framework.Loopback(framework.ReservePort(o))
 	args := []string{"watch", "--promote", "--partition-metrics", "--state-dir", o.TempDir(), "--listen", address}
 	watch := framework.StartDaemon(o, framework.Observerctl(o), slices.Concat(args, o.Connection)...)
-	missing := lo.Ternary(p.name == "monitor" || p.name == "nobody", 1, 0)
-	verdict := lo.Ternary(p.monitor == exit.Done, status.OK, status.Unknown)
+	missing := map[string]int{"monitor": 1, "nobody": 1}[p.name]
+	verdict := map[int]status.Severity{exit.Done: status.OK, exit.Failed: status.Unknown}[p.monitor]
 
 	o.Await("the metrics of watch", func(t *assert.CollectT) {
 		response, err := http.Get("http://" + address + "/metrics")
@@ -207,7 +211,10 @@ func (o operator) checkRecovery(p principal) {
 	o.runAs(p, p.withFullView(), "salvage report")
 
 	// These report what they could not check, and fail.
-	code := lo.Ternary(p.name == "monitor", exit.Failed, p.change)
+	code := p.change
+	if p.name == "monitor" {
+		code = exit.Failed
+	}
 	o.runAs(p, code, "salvage --dry-run")
 	o.runAs(p, code, "salvage export --export-dir "+o.TempDir())
 	o.runAs(p, code, "failover --rehearse --accept quorum --accept fencing --to "+localkafka.Rack(4))
