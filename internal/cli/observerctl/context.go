@@ -58,6 +58,7 @@ first context that you add becomes the current context.`,
 		},
 	}
 
+	c.Scope.Reporting = true // a context has no topics, so hidden ones do not matter
 	c.AddAddressFlags(cmd.Flags())
 	return cmd
 }

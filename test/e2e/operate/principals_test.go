@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
@@ -159,6 +161,8 @@ func (o operator) checkReports(p principal) {
 		o.runAs(p, p.monitor, line)
 	}
 	o.runAs(p, p.withFullView(), "lag")
+	o.Setenv(contexts.ConfigVariable, filepath.Join(o.TempDir(), "config.yaml"))
+	o.runAs(p, exit.Done, "context add production")
 	if len(p.hidden) == 1 {
 		o.runAs(p, exit.Done, "status --visible-topics-only")
 	}
@@ -209,6 +213,9 @@ func (o operator) checkRecovery(p principal) {
 	o.runAs(p, p.monitor, "status -v")
 	o.runAs(p, p.change, "switchover --all --dry-run --to "+localkafka.Rack(3)+","+localkafka.Rack(4))
 	o.runAs(p, p.withFullView(), "salvage report")
+	o.runAs(p, p.withFullView(), "salvage forget recovery --yes") // there is no such note
+	export := framework.RepositoryPath(o, "test/compat/testdata/0.1.0/export")
+	o.runAs(p, exit.Refused, "salvage copy "+export+" orders --to orders --dry-run") // nobody may write
 
 	// These report what they could not check, and fail.
 	code := p.change
