@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,6 +32,9 @@ func (c *Cluster) format(ctx context.Context) error {
 		return err
 	}
 	formatted, err := readStorage(first.DataDir())
+	if errors.Is(err, fs.ErrNotExist) { // from Kafka 4.4, the files depend on the node's role
+		return c.formatEach(ctx, c.kafkaNodes()[1:])
+	}
 	if err != nil {
 		return err
 	}
@@ -41,6 +45,15 @@ func (c *Cluster) format(ctx context.Context) error {
 			return fmt.Errorf("formatted storage: no node.id in meta.properties of node %d:\n%s", first.ID, formatted.meta)
 		}
 		if err := own.write(append(n.LogDirs(), n.DataDir())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Cluster) formatEach(ctx context.Context, nodes []*Node) error {
+	for _, n := range nodes {
+		if err := c.Format(ctx, n.ID); err != nil {
 			return err
 		}
 	}
