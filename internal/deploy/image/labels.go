@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// VersionLabel has the Kafka version, unless the user sets it.
+// VersionLabel is the label that contains the Kafka version. Users can override its value.
 const VersionLabel = "org.opencontainers.image.version"
 
 // reservedLabels are the prefixes of the labels that record how an image was built.

@@ -130,7 +130,7 @@ func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed [
 	return document, unlicensed, err
 }
 
-// IsPartOfJDK reports whether a path is that of the only jar in a JDK. Scanners cover it with the JDK itself.
+// IsPartOfJDK reports whether name is the JDK's jrt-fs.jar, which scanners treat as part of the JDK.
 func IsPartOfJDK(name string) bool { return strings.HasSuffix(name, "/lib/jrt-fs.jar") }
 
 // component returns the SBOM component for l. It reuses the matching entry of built, the components of the bundle's

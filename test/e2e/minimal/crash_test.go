@@ -28,7 +28,7 @@ func TestAFullDiskDoesNotEmptyALogAfterACrash(t *testing.T) {
 		require.NoError(t, os.Symlink("/dev/full", snapshot))
 		node := c.Cluster.Node(1)
 		require.NoError(t, node.Start())
-		c.Await("broker 1 gives up, or changes its log", func(t *assert.CollectT) {
+		c.Await("broker 1 exits, or truncates its log", func(t *assert.CollectT) {
 			require.False(t, node.Running() && len(c.log(t, 1, topic)) == len(acknowledged))
 		})
 		require.Equal(t, acknowledged, c.log(t, 1, topic))
