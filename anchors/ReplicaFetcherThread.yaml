@@ -10,6 +10,9 @@ anchors:
   after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
 - hunk: lost-start
   after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
+- hunk: lost-start/skip
+  at: "partition.truncateFullyAndStartAt(offset, isFuture = false)"
+  replace: "partition.truncateFullyAndStartAt(offset, isFuture = false)"
 - hunk: divergence
   before: "override def doWork("
   older:

@@ -13,6 +13,10 @@ if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWa
 partition.onLeadersStart(log, partitionData.logStartOffset)
 // endregion
 
+// region lost-start/skip: the leader may have lost the records that Kafka deletes here
+partition.skipToLeadersStart(UPSTREAM)
+// endregion
+
 // region start-over: the old copy of a log is no longer needed once the new one has caught up
 partition.observerOldCopy.onAppended(partition.getLeaderEpoch, log.logEndOffset, partitionData.highWatermark)
 // endregion

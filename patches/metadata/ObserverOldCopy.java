@@ -12,12 +12,14 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Keeps the segments of a compacted log that starts over, until it has copied their records again. The leader may have
- * the only other copy, and can lose it meanwhile. The segments are hard links in a subdirectory, which Kafka ignores.
+ * Keeps the segments of a log that starts over, until it has copied their records again or a leader has deleted them.
+ * The leader may have lost them, or can lose them meanwhile. They are hard links in a subdirectory, which Kafka ignores.
  */
 public final class ObserverOldCopy {
     /** The numbers are the last two arguments of {@link #keep}, and a random one. */
     private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,18})-(\\d{1,9})-\\d+");
+    /** The leader epoch of an old copy whose records lie below the leader's log, and so cannot be copied again. */
+    public static final int NO_LEADER = 999_999_999;
 
     /** False once the directory is known to have no old copy. */
     private volatile boolean mayExist = true;
@@ -50,8 +52,12 @@ public final class ObserverOldCopy {
         }
     }
 
-    /** Call periodically. Any later leader may have lost records, so only an operator deletes the copy after a change. */
-    public synchronized void deleteIfReplaced(File dir, int leaderEpoch) throws IOException {
+    /**
+     * Call periodically. Any later leader may have lost records, so only an operator deletes the copy after a change.
+     *
+     * @param logStart tells which records the leaders have deleted
+     */
+    public synchronized void deleteIfReplaced(File dir, int leaderEpoch, ObserverLogStart logStart) throws IOException {
         if (!mayExist) return;
         boolean found = false;
         String doubtful = null;
@@ -61,8 +67,9 @@ public final class ObserverOldCopy {
             found = true;
             long oldEnd = Long.parseLong(copy.group(1));
             int keptIn = Integer.parseInt(copy.group(2));
-            if (oldEnd == 0 || caughtUpIn == keptIn && caughtUpAt >= oldEnd) Utils.delete(new File(dir, name));
-            else if (leaderEpoch != keptIn) doubtful = new File(dir, name).getPath();
+            boolean isReplaced = caughtUpIn == keptIn && caughtUpAt >= oldEnd;
+            if (isReplaced || oldEnd <= logStart.get(dir)) Utils.delete(new File(dir, name));
+            else if (keptIn == NO_LEADER ? caughtUpIn >= 0 : leaderEpoch != keptIn) doubtful = new File(dir, name).getPath();
         }
         mayExist = found;
         unconfirmed = doubtful;

@@ -122,6 +122,13 @@ var mutants = map[build][]mutant{
 			to:   "first.max(start)",
 		},
 		{hook: "recovery-error", test: "GuardTest#aFullDiskDoesNotEmptyALogAfterACrash(java.nio.file.Path)"},
+		{
+			hook: "lost-start",
+			test: "LostStartTest#aFollowerKeepsWhatItSkipsUntilALeaderHasDeletedIt",
+			from: "log.logEndOffset, ObserverOldCopy.NO_LEADER",
+			to:   "0, ObserverOldCopy.NO_LEADER",
+		},
+		{hook: "time-index", test: "LostStartTest#aPaddedTimeIndexIsEmptied"},
 		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerGoesBackToTheStart"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{

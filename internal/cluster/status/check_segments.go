@@ -33,8 +33,7 @@ func checkLeaderStartsLate(f *facts) *Finding {
 		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
 }
 
-// checkOldCopyKept finds the compacted logs whose leader has changed while they were copied again, and the stopped
-// replicas that a reassignment has removed.
+// checkOldCopyKept finds the segments that a replica has set aside, and whose records its leader may lack.
 func checkOldCopyKept(f *facts) *Finding {
 	var copies, names []string
 	var brokers []int32

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -119,6 +120,61 @@ func TestFollowersDeleteOnlyWhatALeaderHasDeleted(t *testing.T) {
 		require.EqualValues(c, 5, c.logStart(4, purged))
 		require.Zero(c, c.logStart(3, empty))
 		require.Equal(c, c.log(c, 3, empty), c.log(c, 1, empty))
+	})
+}
+
+// TestAFollowerBelowTheLeadersStartKeepsItsLog lets the observer return when its whole log lies below the leader's.
+// Retention must also keep the first segment of a leader whose time index is padded with zeros.
+func TestAFollowerBelowTheLeadersStartKeepsItsLog(t *testing.T) {
+	tier.Shard(t, "stopped")
+	inBothModes(t, func(t *testing.T, mode versions.Mode) {
+		const lost, purged, padded, expired = "lost", "purged", "padded", "expired"
+		spec := guardedSpec(mode)
+		spec.Properties["log.retention.check.interval.ms"] = "500"
+		c := newGuardedCluster(framework.StartMinimal(t, spec))
+		for _, topic := range []string{lost, purged, padded, expired} {
+			c.Create(topic, []int32{1, 4}, "segment.bytes=1048576", "min.insync.replicas=1")
+			c.writeSegments(topic, 1)
+			c.AwaitCommitted(4, topic, 1)
+		}
+		c.Stop(4)
+		for _, topic := range []string{lost, purged, padded, expired} {
+			c.writeSegments(topic, 2)
+		}
+		c.deleteBefore(purged, 2)
+		c.Stop(1)
+		c.loseFirstSegments(1, lost, 2)
+		require.NoError(c, os.Remove(filepath.Join(c.ReplicaDir(c, 1, lost), "leader-epoch-checkpoint")))
+		index := strings.TrimSuffix(c.Segments(c, 1, padded)[0], "log") + "timeindex"
+		require.NoError(c, os.Truncate(index, 10485756)) // the size of an index before Kafka trims it
+		c.Restart(1, 4)
+
+		oldCopies := func(t require.TestingT, topic string) []string {
+			segments, err := filepath.Glob(filepath.Join(c.ReplicaDir(t, 4, topic), "observer-old-copy-*", "*.log"))
+			require.NoError(t, err)
+			return segments
+		}
+		c.Await("the observer keeps only the records that nobody has deleted", func(t *assert.CollectT) {
+			require.Contains(t, c.log(t, 4, purged), int64(2))
+			require.Contains(t, c.log(t, 4, lost), int64(2))
+			require.Empty(t, oldCopies(t, purged))
+		})
+		require.Len(c, oldCopies(c, lost), 1)
+		c.Await("the observer reports them", func(t *assert.CollectT) {
+			require.Contains(t, c.ObserverState(4), "old-copy."+lost+"-0")
+		})
+		c.deleteBefore(lost, 2)
+		c.Await("DeleteRecords has given them up", func(t *assert.CollectT) { require.Empty(t, oldCopies(t, lost)) })
+
+		// The second deletion shows that retention has made a whole pass over the logs.
+		c.ConfigureTopics("retention.ms", "1", expired)
+		for range 2 {
+			start := c.logStart(1, expired)
+			c.writeSegments(expired, 1)
+			c.Await("retention has run", func(t *assert.CollectT) { require.Greater(t, c.logStart(1, expired), start) })
+		}
+		require.Zero(c, c.logStart(1, padded))
+		require.Zero(c, c.logStart(4, padded))
 	})
 }
 

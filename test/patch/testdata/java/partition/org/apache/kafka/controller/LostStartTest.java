@@ -127,6 +127,39 @@ public class LostStartTest extends PartitionFixture {
         assertEquals(0, startSeenBy(FOLLOWER, 5));
     }
 
+    @Test
+    public void aFollowerKeepsWhatItSkipsUntilALeaderHasDeletedIt() {
+        long size = partition().localLogOrException().size();
+        follow(2, FOLLOWER);
+        fetcher().truncateFullyAndStartAt(topicPartition(), 20);
+        assertFalse(reportsOldCopy(), "the leader has not answered yet");
+
+        receiveStart(9);
+        assertTrue(reportsOldCopy());
+        assertEquals(size, oldCopyBytes());
+
+        receiveStart(10);
+        assertFalse(reportsOldCopy());
+        assertEquals(0, oldCopyBytes());
+    }
+
+    private boolean reportsOldCopy() {
+        partition().deleteOldCopy();
+        return partition().observerOldCopy().unconfirmed != null;
+    }
+
+    @Test
+    public void aPaddedTimeIndexIsEmptied() throws IOException {
+        var log = partition().localLogOrException();
+        var segment = log.activeSegment();
+        log.roll();
+        segment.timeIndex().resize(1200);
+        segment.timeIndex().maybeAppend(0, 9, true); // the last entry of a padded index has this timestamp
+
+        restart(2);
+        assertEquals(0, segment.timeIndexFile().length());
+    }
+
     private void receiveStart(long start) {
         var data = new FetchResponseData.PartitionData().setRecords(MemoryRecords.EMPTY).setHighWatermark(logEnd());
         fetcher().processPartitionData(topicPartition(), logEnd(), partition().getLeaderEpoch(), data.setLogStartOffset(start));
