@@ -40,7 +40,10 @@ func Decode(content []byte, withoutMark encoding.Encoding) ([]byte, error) {
 // UnixLines replaces each CRLF with a newline.
 func UnixLines(text []byte) []byte { return bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) }
 
-// LineAt returns the number of the line that contains the byte at offset. The first line is 1.
+// LineAt returns the number of the line that contains the byte at offset. The first line is 1. As in an editor, a line
+// ends with LF, CRLF or CR.
 func LineAt(text []byte, offset int) int {
-	return 1 + bytes.Count(text[:min(offset, len(text))], []byte("\n"))
+	before := text[:min(offset, len(text))]
+	count := func(end string) int { return bytes.Count(before, []byte(end)) }
+	return 1 + count("\n") + count("\r") - count("\r\n")
 }

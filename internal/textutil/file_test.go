@@ -37,3 +37,9 @@ func TestReadFile(t *testing.T) {
 		})
 	}
 }
+
+func TestLineAt(t *testing.T) {
+	for _, text := range []string{"a\nb\nc", "a\r\nb\r\nc", "a\rb\rc", "a\n\rc"} {
+		require.Equal(t, 3, textutil.LineAt([]byte(text), len(text)-1), "%q", text)
+	}
+}

@@ -142,6 +142,8 @@ type ACL struct {
 	// Names is empty for the cluster.
 	Names     []string `json:"names,omitempty"`
 	Operation string   `json:"operation"`
+	// Principal is empty if only the brokers know it.
+	Principal string `json:"principal,omitempty"`
 }
 
 // Goal is what a procedure achieves.

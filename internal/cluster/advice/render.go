@@ -227,7 +227,7 @@ func (s Step) Instruction(c Connection) string {
 			flag("--bootstrap-server", cmp.Or(strings.Join(c.Bootstrap, ","), t.Via)).
 			flag("--command-config", c.CommandConfig).quoted()
 	case Grant:
-		return command("kafka-acls.sh", "--add", "--allow-principal", "User:NAME").acl(*t.ACL).
+		return command("kafka-acls.sh", "--add", "--allow-principal", cmp.Or(t.ACL.Principal, "User:NAME")).acl(*t.ACL).
 			flag("--bootstrap-server", cmp.Or(strings.Join(c.Bootstrap, ","), t.Via)).
 			flag("--command-config", "admin.properties").quoted()
 	case ChooseObserver:

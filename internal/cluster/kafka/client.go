@@ -67,6 +67,7 @@ func (t Timeouts) straggler() time.Duration  { return cmp.Or(t.Straggler, hedgeA
 type Client struct {
 	transport Transport
 	seeds     []string
+	principal string
 	settings  Settings
 	lastRacks map[int32]string
 	scope     Scope
@@ -84,7 +85,7 @@ type Client struct {
 // Connect returns a client for the cluster, without dialing yet. It fails on invalid or unsupported security settings,
 // and calls warn for those that weaken security.
 func Connect(s Settings, warn func(string)) (*Client, error) {
-	opts, err := s.options(warn)
+	opts, principal, err := s.options(warn)
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +109,7 @@ func Connect(s Settings, warn func(string)) (*Client, error) {
 
 	seeds, _ := cl.OptValue(kgo.SeedBrokers).([]string)
 	transport := network{Client: cl, requestTimeout: s.Timeouts.request()}
-	return &Client{transport: transport, seeds: seeds, settings: s}, nil
+	return &Client{transport: transport, seeds: seeds, principal: principal, settings: s}, nil
 }
 
 // Name returns the cluster's name for messages, which is the context name or else the bootstrap servers.
@@ -116,6 +117,8 @@ func (c *Client) Name() string { return cmp.Or(c.settings.Context, c.address()) 
 
 // address returns the bootstrap servers, as Kafka's own tools take them.
 func (c *Client) address() string { return strings.Join(c.seeds, ",") }
+
+func (c *Client) login() Login { return Login{Address: c.address(), Principal: c.principal} }
 
 // Close closes all connections.
 func (c *Client) Close() { c.transport.Close() }

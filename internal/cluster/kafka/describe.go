@@ -46,7 +46,7 @@ func (c *Client) readSnapshot(ctx context.Context, reached reachability, topics 
 	features := reached.features
 	s := reached.snapshot()
 	s.markersNeedClusterAction = features.markersNeedClusterAction
-	s.Address = c.address()
+	s.Login = c.login()
 	s.CanEnableELR = features.supportsELR && !features.elr
 	if err := c.metadata(ctx, topics, s, c.anyBroker); err != nil {
 		return nil, err

@@ -28,11 +28,11 @@ func (c *Client) RefuseWithout(missing []Permission) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return newPermissionError(missing, c.address(), "nothing was changed")
+	return newPermissionError(missing, c.login(), "nothing was changed")
 }
 
 func (s *Snapshot) permissionError(missing []Permission, problem string) error {
-	err := newPermissionError(missing, s.Address, problem)
+	err := newPermissionError(missing, s.Login, problem)
 	err.ClusterID = s.ClusterID
 	return err
 }
@@ -58,25 +58,34 @@ func (s *Snapshot) ExplainUnread(err error) error {
 	if _, explained := errors.AsType[*PermissionError](err); err == nil || explained || len(missing) == 0 {
 		return err
 	}
-	grants := GrantSteps(missing, s.Address)
+	grants := GrantSteps(missing, s.Login)
 	return errors.Join(err, advice.ErrorWithSteps("An administrator can grant that unless a DENY rule forbids it", grants))
 }
 
-func newPermissionError(missing []Permission, address, problem string) *PermissionError {
+func newPermissionError(missing []Permission, login Login, problem string) *PermissionError {
 	if len(missing) > 0 {
 		problem += fmt.Sprintf(". You need %s, which an administrator can grant unless a DENY rule forbids it",
 			DescribePermissions(missing))
 	}
-	err := advice.ErrorWithSteps(problem, GrantSteps(missing, address))
+	err := advice.ErrorWithSteps(problem, GrantSteps(missing, login))
 	return &PermissionError{error: errkind.Refused.Wrap(err), Missing: missing}
 }
 
-// GrantSteps returns the commands that grant the permissions, on the broker at the given address.
-func GrantSteps(permissions []Permission, address string) []advice.Step {
+// Login describes where a client has connected, and as whom.
+type Login struct {
+	// Address lists the bootstrap servers.
+	Address string
+	// Principal is empty if only the brokers know it.
+	Principal string
+}
+
+// GrantSteps returns the commands that grant the permissions to the login.
+func GrantSteps(permissions []Permission, login Login) []advice.Step {
 	return lo.Map(byOperation(permissions), func(alike []Permission, _ int) advice.Step {
 		acl := advice.ACL{Resource: alike[0].Resource.String(), Operation: alike[0].Operation.String()}
 		acl.Names = lo.Without(namesOf(alike), "")
-		return advice.Step{Kind: advice.Grant, Targets: advice.Targets{ACL: &acl, Via: address}}
+		acl.Principal = login.Principal
+		return advice.Step{Kind: advice.Grant, Targets: advice.Targets{ACL: &acl, Via: login.Address}}
 	})
 }
 

@@ -34,21 +34,20 @@ func SplitServers(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || r <= ' ' })
 }
 
-// options returns the kgo options for s. An unsupported security property is an error.
-func (s Settings) options(warn func(string)) ([]kgo.Opt, error) {
+// options returns the kgo options for s, and its principal if known. An unsupported security property is an error.
+func (s Settings) options(warn func(string)) (opts []kgo.Opt, principal string, err error) {
 	var props auth.Properties
 	if s.CommandConfig != "" {
-		var err error
 		if props, err = auth.Load(s.CommandConfig); err != nil {
-			return nil, err
+			return nil, "", err
 		}
 	}
 
-	opts, err := s.fromProperties(props, warn)
+	opts, err = s.fromProperties(props, warn)
 	if err != nil && s.CommandConfig != "" {
 		err = fmt.Errorf("%s: %w", s.CommandConfig, err)
 	}
-	return opts, err
+	return opts, props.Principal(), err
 }
 
 // listenerName matches the prefix of an address such as SASL_SSL://kafka:9092. As in Java, it has no effect.

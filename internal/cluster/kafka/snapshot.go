@@ -41,8 +41,7 @@ const None int32 = -1
 // Snapshot is the state of a cluster. It is assembled from several requests, and is therefore not atomic.
 type Snapshot struct {
 	ClusterID string
-	// Address lists the bootstrap servers.
-	Address string
+	Login     Login
 	// Visibility is set only in a snapshot of all topics.
 	Visibility Visibility
 	// Quorum describes the KRaft controllers. It is nil in ZooKeeper mode, and when it is unknown.

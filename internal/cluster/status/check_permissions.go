@@ -25,7 +25,7 @@ func checkPermissionMissing(f *facts) *Finding {
 	if len(missing) == 0 {
 		return nil
 	}
-	finding := &Finding{Advice: kafka.GrantSteps(missing, s.Address)}
+	finding := &Finding{Advice: kafka.GrantSteps(missing, s.Login)}
 	return finding.explain("This principal lacks %s. A DENY rule overrides any grant.", kafka.DescribePermissions(missing))
 }
 

@@ -146,7 +146,7 @@ func (o operator) runAs(p principal, code int, line string) {
 	output := o.Command(code, strings.Fields(line)...)
 	o.requireHidden(p, output)
 	if code != exit.Done && p.lacksACLs {
-		require.Contains(o, output, "kafka-acls.sh --add", "the command that grants what is missing")
+		require.Contains(o, output, "kafka-acls.sh --add --allow-principal User:"+p.name+" ", "the missing grant")
 	}
 }
 

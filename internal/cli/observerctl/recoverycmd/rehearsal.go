@@ -74,7 +74,7 @@ func (r *rehearsalFlags) rehearse(
 	c.outcome.Rehearsal = rehearsal
 
 	show := func() error {
-		printRehearsal(c.Runner.Out, rehearsal, kafka.GrantSteps(rehearsal.MissingPermissions, s.Address), c.verbose)
+		printRehearsal(c.Runner.Out, rehearsal, kafka.GrantSteps(rehearsal.MissingPermissions, s.Login), c.verbose)
 		return nil
 	}
 	if _, err := c.Runner.Run(ctx, client, s, &operate.Plan{Show: show}); err != nil {

@@ -27,7 +27,7 @@ func (p Properties) Options(warn func(string)) ([]kgo.Opt, error) {
 		return nil, err
 	}
 
-	protocol := cmp.Or(strings.ToUpper(p.Get("security.protocol")), "PLAINTEXT")
+	protocol := p.protocol()
 	known := slices.Contains([]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}, protocol)
 	if !known || p.isBlank("security.protocol") {
 		return nil, p.errorf("security.protocol", "expected PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL")
@@ -52,6 +52,10 @@ func (p Properties) Options(warn func(string)) ([]kgo.Opt, error) {
 		opts = append(opts, kgo.SASL(mechanism))
 	}
 	return opts, nil
+}
+
+func (p Properties) protocol() string {
+	return cmp.Or(strings.ToUpper(p.Get("security.protocol")), "PLAINTEXT")
 }
 
 const securityPackage = "org.apache.kafka.common.security."

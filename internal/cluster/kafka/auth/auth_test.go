@@ -268,3 +268,34 @@ func TestFirstSASLMessage(t *testing.T) {
 		})
 	}
 }
+
+func TestAnErrorInInlineJAASHasTheLineOfTheFile(t *testing.T) {
+	const start = "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\n\n" +
+		"sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required"
+	for rest, want := range map[string]string{
+		` username="a" password="b"`:                        "line 4: expected MODULE",
+		" username=\"a\" \u00a0password=\"b\";":             "line 4: retype",
+		` username="a" password=“b”;`:                       "line 4: retype",
+		" \\\n username=\"a\" \\\n password=\"b\"":          "lines 4 to 6: expected MODULE",
+		" \\\n username=\"a\" \\ \n password=\"b\";":        "line 5: remove the blank",
+		" \\\r\n username=\"a\" \\\t\r\n password=\"b\";\r": "line 5: remove the blank",
+	} {
+		_, err := configure(t, start+rest)
+		assert.ErrorContains(t, err, want, rest)
+	}
+}
+
+func TestPrincipal(t *testing.T) {
+	const sasl = "security.protocol=SASL_SSL\nsasl.mechanism="
+	alice := `username="alice" password="secret"`
+	for properties, want := range map[string]string{
+		"":                      "User:ANONYMOUS",
+		"security.protocol=SSL": "",
+		sasl + "GSSAPI":         "",
+		sasl + "PLAIN\n" + jaas("plain.PlainLoginModule", alice):                             "User:alice",
+		sasl + "SCRAM-SHA-512\n" + jaas("scram.ScramLoginModule", alice):                     "User:alice",
+		sasl + "SCRAM-SHA-512\n" + jaas("scram.ScramLoginModule", alice+` tokenauth="true"`): "",
+	} {
+		assert.Equal(t, want, load(t, properties).Principal(), properties)
+	}
+}

@@ -21,6 +21,7 @@ type Properties struct {
 	written map[string]string // the values as written in the file
 	values  map[string]string // the values with ${...} references resolved by config providers
 	path    string            // empty unless the file can be read again
+	entries map[string]javaconf.Entry
 }
 
 // Load reads a client.properties, and applies its config providers. Without a byte order mark, the file is in
@@ -38,7 +39,8 @@ func loadChecked(path string, check func(text []byte, written map[string]string)
 		return Properties{}, err
 	}
 
-	written, err := javaconf.ParseProperties(string(text))
+	entries, err := javaconf.ParseEntries(string(text))
+	written := javaconf.Values(entries)
 	if err := cmp.Or(err, check(text, written)); err != nil {
 		return Properties{}, fmt.Errorf("%s: %w", path, err)
 	}
@@ -47,6 +49,7 @@ func loadChecked(path string, check func(text []byte, written map[string]string)
 	if err != nil {
 		return Properties{}, fmt.Errorf("%s: %w", path, err)
 	}
+	p.entries = entries
 	if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() {
 		p.path = path
 	}

@@ -58,6 +58,25 @@ func saslMechanism(p Properties, warn func(string)) (sasl.Mechanism, error) {
 	return plain.Auth{User: username, Pass: password}.AsMechanism(), nil
 }
 
+// Principal returns the name by which ACLs know this client, unless the brokers have a principal builder of their own.
+// It is empty if only the brokers can tell, as for a certificate, a Kerberos ticket or a token.
+func (p Properties) Principal() string {
+	protocol := p.protocol()
+	if protocol == "PLAINTEXT" {
+		return "User:ANONYMOUS"
+	}
+
+	mechanism := p.Get("sasl.mechanism")
+	if !strings.HasPrefix(protocol, "SASL") || mechanism != "PLAIN" && !strings.HasPrefix(mechanism, "SCRAM-") {
+		return ""
+	}
+	login, err := loginOptions(p, mechanism)
+	if err != nil || login.isTrue("tokenauth") {
+		return ""
+	}
+	return "User:" + login.values["username"]
+}
+
 // loginOptions returns the options of the mechanism's login module, from sasl.jaas.config or else the JAAS file.
 func loginOptions(p Properties, mechanism string) (Properties, error) {
 	const fileKey = "java.security.auth.login.config"
@@ -66,8 +85,7 @@ func loginOptions(p Properties, mechanism string) (Properties, error) {
 	var err error
 	switch system := systemProperties(); {
 	case p.has(source):
-		modules[0], err = javaconf.ParseJAAS(p.Get(source))
-		err = cmp.Or(javaconf.CheckPlain(p.Get(source)), err)
+		modules[0], err = parseInlineJAAS(p, source)
 	case system.has(fileKey):
 		source = strings.TrimPrefix(strings.TrimPrefix(system.Get(fileKey), "="), "file:")
 		modules, err = readJAASFile(source)
@@ -91,6 +109,20 @@ func loginOptions(p Properties, mechanism string) (Properties, error) {
 	return Properties{}, fmt.Errorf("%w; %s", err, noCustomClasses)
 }
 
+// parseInlineJAAS adds the lines of the properties file to an error.
+func parseInlineJAAS(p Properties, key string) (javaconf.LoginModule, error) {
+	_, typographic := javaconf.CheckPlain(p.Get(key))
+	module, err := javaconf.ParseJAAS(p.Get(key))
+	switch entry, err := p.entries[key], cmp.Or(typographic, err); {
+	case err == nil:
+		return module, nil
+	case entry.EndsInEscapedBlank:
+		return module, fmt.Errorf("line %d: remove the blank after the backslash", entry.LastLine)
+	default:
+		return module, fmt.Errorf("%s: %w", entry.Lines(), err)
+	}
+}
+
 var systemReference = regexp.MustCompile(`\$\{[^{}]+\}`)
 
 // readJAASFile returns the modules of the KafkaClient section, with ${system.property} references expanded.
@@ -100,8 +132,11 @@ func readJAASFile(path string) ([]javaconf.LoginModule, error) {
 		return nil, withoutPath(err)
 	}
 
+	if line, err := javaconf.CheckPlain(string(text)); err != nil {
+		return nil, fmt.Errorf("line %d: %w", line, err)
+	}
 	sections, err := javaconf.ParseJAASFile(string(text))
-	if err := cmp.Or(javaconf.CheckPlain(string(text)), err); err != nil {
+	if err != nil {
 		return nil, err
 	}
 

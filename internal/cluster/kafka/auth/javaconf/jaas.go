@@ -19,17 +19,21 @@ type LoginModule struct {
 
 var errJAAS = errors.New(`expected MODULE required name="value" ... ; (quote every value, and end with a semicolon)`)
 
-// CheckPlain refuses a word that begins with a character from a word processor. Java would take it for a letter, and
-// send typographic quotes as a part of the password.
-func CheckPlain(text string) error {
+// CheckPlain refuses a word that begins with a character from a word processor, and returns its line in the text. Java
+// would take it for a letter, and send typographic quotes as a part of the password.
+func CheckPlain(text string) (line int, err error) {
 	for _, t := range tokenize(fileSyntax, text) {
-		if t.isWord && strings.IndexAny(t.text, "“”„‘’\u00a0") == 0 {
-			return fmt.Errorf("line %d: retype the typographic quote or no-break space as a plain one",
-				textutil.LineAt([]byte(text), t.offset))
+		if t.isWord && typographic.MatchString(text[t.offset:]) {
+			return textutil.LineAt([]byte(text), t.offset), errTypographic
 		}
 	}
-	return nil
+	return 0, nil
 }
+
+// typographic also matches the UTF-8 of these characters in a properties file, which is read as ISO 8859-1.
+var typographic = regexp.MustCompile(`^(?:[“”„‘’]|Â?\x{a0}|â\x{80})`)
+
+var errTypographic = errors.New("retype the typographic quote or no-break space as a plain one")
 
 // ParseJAAS parses the value of sasl.jaas.config, as org.apache.kafka.common.security.JaasConfig does.
 func ParseJAAS(text string) (LoginModule, error) {

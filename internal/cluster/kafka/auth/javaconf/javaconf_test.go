@@ -84,7 +84,13 @@ func TestJAASErrorsHaveTheirLine(t *testing.T) {
 	_, err = javaconf.ParseJAASFile("KafkaClient {\n  M required;\n}")
 	assert.ErrorContains(t, err, "line 3: expected sections")
 
-	assert.ErrorContains(t, javaconf.CheckPlain("A {\n  M required\n  password=“secret”;\n};"), "line 3: retype")
-	assert.ErrorContains(t, javaconf.CheckPlain("A {\n\u00a0M required;\n};"), "line 2: retype")
-	assert.NoError(t, javaconf.CheckPlain(`M required password="“secret”";`))
+	for text, want := range map[string]int{
+		"A {\n  M required\n  password=“secret”;\n};": 3,
+		"A {\n\u00a0M required;\n};":                  2,
+		`M required password="“secret”";`:             0,
+	} {
+		line, err := javaconf.CheckPlain(text)
+		assert.Equal(t, want, line, text)
+		assert.Equal(t, want > 0, err != nil, text)
+	}
 }

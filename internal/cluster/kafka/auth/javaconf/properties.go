@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf16"
 
+	"github.com/samber/lo"
 	"golang.org/x/text/encoding/charmap"
 )
 
@@ -28,16 +29,49 @@ func ReadProperties(data []byte) (map[string]string, error) {
 // ParseProperties parses decoded text as java.util.Properties.load does, except that it drops an entry with an empty
 // key. The only error is a malformed \u escape.
 func ParseProperties(text string) (map[string]string, error) {
-	values := map[string]string{}
+	entries, err := ParseEntries(text)
+	if err != nil {
+		return nil, err
+	}
+	return Values(entries), nil
+}
+
+// Entry is the value of a key, and its place in the file.
+type Entry struct {
+	Value               string
+	FirstLine, LastLine int
+	// EndsInEscapedBlank is set if a blank follows the last backslash, which therefore does not continue the line.
+	EndsInEscapedBlank bool
+}
+
+// Lines returns "line 3" or "lines 3 to 5".
+func (e Entry) Lines() string {
+	if e.FirstLine == e.LastLine {
+		return fmt.Sprintf("line %d", e.FirstLine)
+	}
+	return fmt.Sprintf("lines %d to %d", e.FirstLine, e.LastLine)
+}
+
+// Values returns the value of each entry.
+func Values(entries map[string]Entry) map[string]string {
+	return lo.MapValues(entries, func(e Entry, _ string) string { return e.Value })
+}
+
+// ParseEntries is like [ParseProperties], and also returns where each value stands.
+func ParseEntries(text string) (map[string]Entry, error) {
+	entries := map[string]Entry{}
 	logical := ""
+	firstLine := 0
 	// The empty line at the end completes an entry whose last line has a continuation.
 	for i, line := range append(lineBreak.Split(text, -1), "") {
-		line = strings.TrimLeft(line, " \t\f")
-		isBlankOrComment := line == "" || line[0] == '#' || line[0] == '!'
-		if logical == "" && isBlankOrComment {
-			continue
+		line = strings.TrimLeft(line, blanks)
+		if logical == "" {
+			if line == "" || line[0] == '#' || line[0] == '!' {
+				continue
+			}
+			firstLine = i + 1
 		}
-		if backslashes := len(line) - len(strings.TrimRight(line, `\`)); backslashes%2 == 1 {
+		if isContinued(line) {
 			logical += line[:len(line)-1]
 			continue
 		}
@@ -49,13 +83,17 @@ func ParseProperties(text string) (map[string]string, error) {
 			return nil, fmt.Errorf(`line %d: malformed \uXXXX escape; write a literal backslash as \\`, i+1)
 		}
 
-		values[key] = value
+		entries[key] = Entry{value, firstLine, i + 1, isContinued(strings.TrimRight(line, blanks))}
 		logical = ""
 	}
 
-	delete(values, "")
-	return values, nil
+	delete(entries, "")
+	return entries, nil
 }
+
+const blanks = " \t\f"
+
+func isContinued(line string) bool { return (len(line)-len(strings.TrimRight(line, `\`)))%2 == 1 }
 
 func unescapeProperty(text string) (string, bool) {
 	ok := true
