@@ -48,8 +48,9 @@ After you confirm, it ends the transactions whose markers are lost, rewinds the 
 records, and lets the replicas follow their leaders. No broker restarts.
 The decision covers only these replicas under their present leaders.
 
-It exits with 1 if a replica stays stopped, if a group or a transaction is left, or if writes still fail. If it is
-interrupted, run it again. With the full profile, use 'observerctl salvage'.
+It exits with 1 if a replica stays stopped, if a group or a transaction is left, if a producer has already ended one
+in the wrong way, or if writes still fail. If it is interrupted, run it again.
+With the full profile, use 'observerctl salvage'.
 
 Requires ALTER_CONFIGS on the cluster, READ on the topics and on all groups, and the
 ACLs of 'observerctl status'. If a transaction hangs, it requires the ACLs of 'observerctl elect'.`,
@@ -129,13 +130,16 @@ func (o *acceptLossOptions) printPlan(env *cmdutil.Env, plan *loss.Plan) error {
 		}
 		return table.Row{r.PartitionID, r.Broker, deletes, textutil.Sanitize(r.Directory)}
 	})
-	return cmp.Or(err, printRewinds(env, plan.Rewinds, "to be rewound"), printEnded(env, plan.Hanging, "to be"))
+	err = cmp.Or(err, printRewinds(env, plan.Rewinds, "to be rewound"), printEnded(env, plan.Hanging, "to be"))
+	printOverruled(env, plan.Overruled)
+	return err
 }
 
 func (o *acceptLossOptions) printResult(env *cmdutil.Env, plan *loss.Plan) error {
 	needsAttention, err := o.printGroups(env)
 	err = cmp.Or(err, o.printTransactions(env))
-	needsAttention = needsAttention || len(o.outcome.Hanging)+len(o.outcome.Unfenced) > 0
+	needsAttention = needsAttention || o.outcome.Unaudited != "" ||
+		len(o.outcome.Hanging)+len(o.outcome.Unfenced)+len(o.outcome.Published)+len(o.outcome.Hidden) > 0
 	if len(plan.Replicas) > 0 {
 		fmt.Fprintf(env.Out, "%s resumed\n", textutil.Count(len(plan.Replicas), "replica"))
 	}
@@ -158,15 +162,29 @@ func (o *acceptLossOptions) printResult(env *cmdutil.Env, plan *loss.Plan) error
 func (o *acceptLossOptions) printTransactions(env *cmdutil.Env) error {
 	r := &o.outcome.Result
 	err := printEnded(env, r.Ended, "result")
-	report := func(format string, names []string) {
-		if len(names) > 0 {
-			fmt.Fprintf(env.Out, format+"\n", textutil.Sanitize(textutil.JoinAnd(names)))
-		}
-	}
-	report(fencedText, r.Fenced)
-	report("These producers could not be fenced, so restart them: %s.", r.Unfenced)
-	report(hangingText, lo.Uniq(lo.Map(r.Hanging, func(t txn.Transaction, _ int) string { return t.String() })))
+	hanging := lo.Uniq(lo.Map(r.Hanging, func(t txn.Transaction, _ int) string { return t.String() }))
+	printSentence(env, fencedText, r.Fenced)
+	printSentence(env, "These producers could not be fenced, so restart them: %s.", r.Unfenced)
+	printSentence(env, hangingText, hanging)
+	printOverruled(env, r.Overruled)
+	printSentence(env, "A later commit may have published aborted records, which could not be checked: %s.",
+		lo.Compact([]string{r.Unaudited}))
 	return err
+}
+
+func printOverruled(env *cmdutil.Env, o loss.Overruled) {
+	printSentence(env, publishedText, publishedOffsets(o.Published))
+	printSentence(env, "A later abort has hidden records that were committed: %s. Tell the owners of these topics.",
+		lo.Map(o.Hidden, func(t txn.Transaction, _ int) string {
+			return fmt.Sprintf("%s (producer %d, from offset %d)", t.PartitionID, t.ProducerID, t.FirstOffset)
+		}))
+}
+
+// printSentence prints a sentence about the names, unless there are none.
+func printSentence(env *cmdutil.Env, format string, names []string) {
+	if len(names) > 0 {
+		fmt.Fprintf(env.Out, format+"\n", textutil.Sanitize(textutil.JoinAnd(names)))
+	}
 }
 
 // printGroups prints the rewinds, and reports whether a group may still skip records.

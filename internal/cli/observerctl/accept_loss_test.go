@@ -262,3 +262,38 @@ func TestAcceptLossEndsATransactionWhoseMarkerIsLost(t *testing.T) {
 		})
 	}
 }
+
+func TestAcceptLossNamesWhatTheNextMarkerHasOverruled(t *testing.T) {
+	commit, abort := (*fakekafka.Producer).Commit, (*fakekafka.Producer).Abort
+	for _, test := range []struct {
+		lost, next              func(*fakekafka.Producer) error
+		code, published, hidden int
+	}{
+		{lost: commit, next: commit, code: exit.Done},
+		{lost: abort, next: abort, code: exit.Done},
+		{lost: abort, next: commit, code: exit.Failed, published: 1},
+		{lost: commit, next: abort, code: exit.Failed, hidden: 1},
+	} {
+		onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+			c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+			spec := fakekafka.ProducerSpec{TransactionalID: "transfers"}
+			producer := c.NewProducer(spec)
+			require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "first"}))
+			require.NoError(c.T, test.lost(producer))
+			c.Kill(3, 2, 1)
+			for _, broker := range []int32{1, 2, 3} {
+				c.Truncate("orders", 0, broker, 6)
+			}
+			c.Start(1)
+			c.Start(2, 3)
+			producer = c.NewProducer(spec)
+			require.NoError(c.T, producer.Send("orders", 0, segment.Record{Value: "second"}))
+			require.NoError(c.T, test.next(producer))
+
+			outcome := runAcceptLoss(c, test.code, "")
+
+			require.Len(c.T, outcome.Published, test.published)
+			require.Len(c.T, outcome.Hidden, test.hidden)
+		})
+	}
+}

@@ -96,9 +96,6 @@ func (o *electOptions) printTransactions(env *cmdutil.Env) error {
 	r := o.outcome.Result
 	err := printEnded(env, r.Ended, "result")
 
-	offsets := func(p txn.Published, _ int) string {
-		return fmt.Sprintf("%s (producer %d, offsets %d to %d)", p.PartitionID, p.ProducerID, p.FirstOffset, p.MarkerOffset)
-	}
 	hanging := lo.Uniq(lo.Map(r.Hanging, func(t txn.Transaction, _ int) string { return t.String() }))
 	o.printNames(env, withheld(r, true), "These partitions were not elected, because their coordinators could publish "+
 		"aborted records of a topic that still rejects writes: %s. Keep the transactional producers stopped, and run the "+
@@ -108,9 +105,17 @@ func (o *electOptions) printTransactions(env *cmdutil.Env) error {
 	o.printNames(env, r.Fenced, fencedText)
 	o.printNames(env, r.Unfenced, "These producers are not fenced yet: %s. Keep them stopped, and run the command again.")
 	o.printNames(env, hanging, hangingText)
-	o.printNames(env, lo.Map(r.Published, offsets), "A later commit has made records visible that are not known to be "+
-		"committed: %s. Tell the owners of these topics.")
-	o.printNames(env, lo.Map(r.Mistaken, offsets), "Running producers have committed before they were fenced: %s. If the "+
-		"elected logs had lost records, these may belong to an earlier transaction that was aborted.")
+	o.printNames(env, publishedOffsets(r.Published), publishedText)
+	o.printNames(env, publishedOffsets(r.Mistaken), "Running producers have committed before they were fenced: %s. If "+
+		"the elected logs had lost records, these may belong to an earlier transaction that was aborted.")
 	return err
+}
+
+const publishedText = "A later commit has made records visible that are not known to be committed: %s. Tell the " +
+	"owners of these topics."
+
+func publishedOffsets(published []txn.Published) []string {
+	return lo.Map(published, func(p txn.Published, _ int) string {
+		return fmt.Sprintf("%s (producer %d, offsets %d to %d)", p.PartitionID, p.ProducerID, p.FirstOffset, p.MarkerOffset)
+	})
 }

@@ -520,8 +520,8 @@ func (p Procedure) heading() string {
 		return "Stop the producers. Then do all of this, in order, to restore the lost records:"
 	case RestoreOffsets:
 		stop, _ := lo.Find(p.Steps, func(s Step) bool { return s.Kind == StopBrokers })
-		return fmt.Sprintf("Or, to restore the records at their original offsets, with an outage of all topics on %s:",
-			textutil.Brokers(stop.Targets.Brokers))
+		return fmt.Sprintf("Or stop the producers, and restore the records at their original offsets, with an outage of "+
+			"all topics on %s:", 			textutil.Brokers(stop.Targets.Brokers))
 	}
 	return "Do this:"
 }

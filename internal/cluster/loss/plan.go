@@ -44,7 +44,8 @@ type Plan struct {
 	// Rewinds is a preview, because the groups can commit until the plan runs.
 	Rewinds []group.Rewind
 	// Hanging lists the transactions whose markers are lost, and that the run ends.
-	Hanging []txn.Open
+	Hanging   []txn.Open
+	Overruled Overruled
 
 	s                *kafka.Snapshot
 	endsTransactions bool

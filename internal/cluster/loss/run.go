@@ -35,6 +35,9 @@ type Result struct {
 	// Fenced and Unfenced list the transactional IDs whose last outcome is in doubt.
 	Fenced   []string `json:"fencedProducers,omitempty"`
 	Unfenced []string `json:"unfencedProducers,omitempty"`
+	Overruled
+	// Unaudited is why [Overruled] may be incomplete.
+	Unaudited string `json:"transactionsNotChecked,omitempty"`
 
 	examined []txn.Open
 }
@@ -101,6 +104,12 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	if plan.endsTransactions {
 		steps.Add("fence their producers", func(ctx context.Context) error {
 			return plan.finishTransactions(ctx, client, result)
+		})
+	}
+	if plan.Deletes() {
+		steps.Add("check the transactions", func(ctx context.Context) error {
+			plan.auditTransactions(ctx, client, result)
+			return nil
 		})
 	}
 	steps.Add("remove the decisions", func(ctx context.Context) error {

@@ -31,12 +31,57 @@ func (plan *Plan) findOpen(ctx context.Context, search txn.Search) ([]txn.Open, 
 	return search.Find(ctx, all)
 }
 
-// previewTransactions fills in [Plan.Hanging]. If the logs cannot be read, the run tries again, or the runner reports
-// the missing permission.
+// previewTransactions fills in [Plan.Hanging] and [Plan.Overruled]. If the logs cannot be read, the run tries again, or
+// the runner reports the missing permission.
 func (plan *Plan) previewTransactions(ctx context.Context, client *kafka.Client) {
 	open, err := plan.findOpen(ctx, plan.search(client, plan.s))
 	plan.Hanging = lo.Filter(open, func(o txn.Open, _ int) bool { return o.Hanging && !o.IsEmpty() })
 	plan.endsTransactions = err != nil || slices.ContainsFunc(open, func(o txn.Open) bool { return o.Hanging })
+	plan.Overruled, _ = plan.findOverruled(ctx, plan.search(client, plan.s))
+}
+
+// Overruled lists the transactions whose markers are lost, and that the producer's next marker has already ended in the
+// wrong way.
+type Overruled struct {
+	// Published were not committed, but are visible. Hidden were committed, but are not.
+	Published []txn.Published   `json:"publishedTransactions,omitempty"`
+	Hidden    []txn.Transaction `json:"hiddenTransactions,omitempty"`
+}
+
+func (plan *Plan) findOverruled(ctx context.Context, search txn.Search) (o Overruled, err error) {
+	if search.Snapshot.Topic(txn.StateTopic) == nil {
+		return o, nil
+	}
+
+	var watched []txn.Transaction
+	for _, id := range partitionsOf(plan.Replicas) {
+		firstLost, isLossy := search.TruncationOffset(id)
+		if !isLossy || id.Topic == txn.StateTopic {
+			continue
+		}
+		open, err := search.OpenAt(ctx, id, firstLost)
+		if err != nil {
+			return o, err
+		}
+		watched = append(watched, open...)
+	}
+	if o.Published, _, err = search.FindPublished(ctx, watched); err != nil {
+		return o, err
+	}
+	o.Hidden, err = search.FindHidden(ctx, watched)
+	return o, err
+}
+
+// auditTransactions fills in [Result.Overruled]. A failure does not end the run, because a later one could not tell
+// which offsets were lost.
+func (plan *Plan) auditTransactions(ctx context.Context, client *kafka.Client, result *Result) {
+	s, err := client.Snapshot(ctx)
+	if err == nil {
+		result.Overruled, err = plan.findOverruled(ctx, plan.search(client, s))
+	}
+	if err != nil {
+		result.Overruled, result.Unaudited = plan.Overruled, err.Error()
+	}
 }
 
 // endTransactions ends the hanging transactions of the partitions that accept writes, as their coordinators decided.

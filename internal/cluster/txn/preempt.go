@@ -72,7 +72,7 @@ func (s Search) Preempt(ctx context.Context, producers []Producer) (awaitLoaded,
 // result lists those that were undecided when their coordinators lost records, and that their producers have committed
 // since, with an epoch that later transactions share.
 func (s Search) Audit(ctx context.Context, watched []Transaction) (published, mistaken []Published, err error) {
-	published, _, err = s.findCommitted(ctx, watched, func(h *history, p Published) bool {
+	published, _, err = s.findEnded(ctx, watched, true, func(h *history, p Published) bool {
 		attempts := lo.Filter(h.identify(p.Transaction), func(a *attempt, _ int) bool {
 			return a != nil && a.ongoingAtLoss && !h.lostNothing
 		})

@@ -34,14 +34,31 @@ type Published struct {
 //
 // It needs READ on the topic.
 func (s Search) OpenAtEndOf(ctx context.Context, id kafka.PartitionID, epoch int32) ([]Transaction, error) {
+	return s.openAt(ctx, id, func() (int64, error) {
+		end, err := s.Client.LeaderEpochEnd(ctx, s.Source(id), id, epoch)
+		if err != nil {
+			return 0, fmt.Errorf("find the end of leader epoch %d in %s: %w", epoch, id, err)
+		}
+		return end, nil
+	})
+}
+
+// OpenAt is like [Search.OpenAtEndOf], for the transactions that were open before an offset.
+func (s Search) OpenAt(ctx context.Context, id kafka.PartitionID, offset int64) ([]Transaction, error) {
+	return s.openAt(ctx, id, func() (int64, error) { return offset, nil })
+}
+
+func (s Search) openAt(
+	ctx context.Context, id kafka.PartitionID, findEnd func() (int64, error),
+) ([]Transaction, error) {
 	producers, err := describe(ctx, s.Client, s.Source(id), []kafka.PartitionID{id})
 	if err != nil || len(producers) == 0 {
 		return nil, err
 	}
 
-	end, err := s.Client.LeaderEpochEnd(ctx, s.Source(id), id, epoch)
+	end, err := findEnd()
 	if err != nil {
-		return nil, fmt.Errorf("find the end of leader epoch %d in %s: %w", epoch, id, err)
+		return nil, err
 	}
 	log, err := s.openLog(ctx, id)
 	if err != nil {
@@ -49,7 +66,7 @@ func (s Search) OpenAtEndOf(ctx context.Context, id kafka.PartitionID, epoch int
 	}
 
 	open := map[int64]Transaction{}
-	err = log.Read(ctx, end-lastWindow, end, func(b recordbatch.Batch) error {
+	err = log.Read(ctx, end-lastWindow, min(end, log.End), func(b recordbatch.Batch) error {
 		producer := b.Header.ProducerID
 		switch {
 		case b.Is(recordbatch.Control):
@@ -75,12 +92,20 @@ func (s Search) FindPublished(
 	ctx context.Context, watched []Transaction,
 ) (published []Published, open []Transaction, err error) {
 	isWrong := func(h *history, p Published) bool { return h.outcome(p.Transaction) != Committed }
-	return s.findCommitted(ctx, watched, isWrong)
+	return s.findEnded(ctx, watched, true, isWrong)
 }
 
-// findCommitted is like [Search.FindPublished], for any judgment of the transactions that have a commit marker.
-func (s Search) findCommitted(
-	ctx context.Context, watched []Transaction, isWrong func(*history, Published) bool,
+// FindHidden returns those of the given transactions that were committed, but that a later abort has ended.
+func (s Search) FindHidden(ctx context.Context, watched []Transaction) ([]Transaction, error) {
+	isWrong := func(h *history, p Published) bool { return h.outcome(p.Transaction) == Committed }
+	hidden, _, err := s.findEnded(ctx, watched, false, isWrong)
+	return lo.Map(hidden, func(p Published, _ int) Transaction { return p.Transaction }), err
+}
+
+// findEnded is like [Search.FindPublished], for any judgment of the transactions that have a commit marker, or of those
+// that have an abort marker.
+func (s Search) findEnded(
+	ctx context.Context, watched []Transaction, committed bool, isWrong func(*history, Published) bool,
 ) (published []Published, open []Transaction, err error) {
 	for _, t := range watched {
 		if s.Source(t.PartitionID) == kafka.None {
@@ -94,7 +119,7 @@ func (s Search) findCommitted(
 			return nil, nil, fmt.Errorf("read the transaction at offset %d of %s: %w", t.FirstOffset, t.PartitionID, err)
 		case !offset.Known:
 			open = append(open, t)
-		case marker.Committed:
+		case marker.Committed == committed:
 			published = append(published, Published{t, offset.Value, marker.CoordinatorEpoch})
 		}
 	}
