@@ -100,9 +100,6 @@ anchors:
   older:
   - {releases: "<4", from: Option(log.leaderEpochCache), to: log.leaderEpochCache}
   - {releases: "<4.1", from: forEach, to: foreach}
-- hunk: time-index
-  after: "updateHighWatermark(log)"
-  older: [{releases: "<4.1", from: forEach, to: foreach}]
 - hunk: restore-epochs
   after: "updateHighWatermark(log)"
 - hunk: write-gate/declare

@@ -141,6 +141,9 @@ private def guardsStart(log: UnifiedLog): Boolean =
 def onLeadersStart(log: UnifiedLog, start: Long): Unit =
   if (guardsStart(log)) observerLogStart.onLeadersStart(log.dir, start, log.logStartOffset)
 
+/** Call periodically, because retention goes on while no follower fetches. */
+def storeDeletions(): Unit = leaderLogIfLocal.foreach(startForFollower(_, Long.MaxValue))
+
 /** The leader's log starts after the end of this one. Only its next answer tells whether it has deleted these records. */
 def skipToLeadersStart(truncate: => Unit): Unit = observerOldCopy.synchronized {
   log.filter(log => guardsStart(log) && log.logStartOffset < log.logEndOffset)
@@ -225,18 +228,6 @@ else UPSTREAM
 
 // region empty-log/checkpoint: after a crash, Kafka would apply the old start to the new records
 checkpointIfLowered(UPSTREAM)
-// endregion
-
-// region time-index: a power loss can leave a time index padded with zeros, which retention takes for the year 1970
-// An index has at most one entry of 12 bytes per interval. Without entries, Kafka uses the time of the segment's file.
-if (hasObserverList) log.logSegments(0, log.activeSegment.baseOffset).forEach { segment =>
-  val index = org.apache.kafka.storage.internals.log.LogFileUtils.timeIndexFile(log.dir, segment.baseOffset)
-  val isPadded = index.length / 12 > 2 + segment.size / log.config.indexInterval.max(1)
-  if (isPadded) scala.util.Try(if (segment.timeIndex.lastEntry.timestamp == 0) {
-    segment.timeIndex.reset()
-    segment.timeIndex.trimToValidSize()
-  })
-}
 // endregion
 
 // region move-files: Kafka moves only the records to another log directory

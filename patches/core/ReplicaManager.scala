@@ -20,8 +20,10 @@ scheduler.schedule("observer-caught-up", () => renewCaughtUpObservers(), 2000L, 
 // endregion
 
 // region start-over: deleting an old copy can take long, so the fetchers leave it to this task
-scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach(p => scala.util.Try(p.deleteOldCopy())),
-  2000L, 2000L)
+scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach { partition =>
+  scala.util.Try(partition.storeDeletions())
+  scala.util.Try(partition.deleteOldCopy())
+}, 2000L, 2000L)
 // endregion
 
 // region lost-start: after a crash, a topic that was created again would otherwise inherit the start of the old one

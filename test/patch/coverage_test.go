@@ -52,6 +52,7 @@ func TestEveryPartitionChangeGetsTheObservers(t *testing.T) {
 var upstreamTests = map[string]string{
 	"ConfigurationControlManager.java":   `ConfigurationControlManager`,
 	"ConfigurationsDelta.java":           `ConfigurationsImage`,
+	"TimeIndex.java":                     `TimeIndex|LogSegment`,
 	"LogLoader.java":                     `UnifiedLog|LocalLog`,
 	"MetadataLoader.java":                `MetadataLoader`,
 	"PartitionChangeBuilder.java":        `PartitionChangeBuilder`,

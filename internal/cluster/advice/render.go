@@ -521,7 +521,7 @@ func (p Procedure) heading() string {
 	case RestoreOffsets:
 		stop, _ := lo.Find(p.Steps, func(s Step) bool { return s.Kind == StopBrokers })
 		return fmt.Sprintf("Or stop the producers, and restore the records at their original offsets, with an outage of "+
-			"all topics on %s:", 			textutil.Brokers(stop.Targets.Brokers))
+			"all topics on %s:", textutil.Brokers(stop.Targets.Brokers))
 	}
 	return "Do this:"
 }

@@ -90,13 +90,10 @@ func readVersions(text []byte) ([]string, error) {
 	return m.Versions, err
 }
 
-// SourcesOf returns the sources jars of the modules that the patch changes: core, metadata, storage from Kafka 4.0, and
-// server from 4.3.
+// SourcesOf returns the sources jars of the modules that the patch changes: core, metadata, storage, and server from
+// Kafka 4.3.
 func SourcesOf(rel versions.Release) []Coordinates {
-	artifacts := []string{"kafka_2.13", "kafka-metadata"}
-	if rel.Version.Major() >= 4 {
-		artifacts = append(artifacts, "kafka-storage")
-	}
+	artifacts := []string{"kafka_2.13", "kafka-metadata", "kafka-storage"}
 	if rel.Version.GreaterThanEqual(semver.MustParse("4.3.0-0")) {
 		artifacts = append(artifacts, "kafka-server")
 	}

@@ -124,7 +124,7 @@ func TestFollowersDeleteOnlyWhatALeaderHasDeleted(t *testing.T) {
 }
 
 // TestAFollowerBelowTheLeadersStartKeepsItsLog lets the observer return when its whole log lies below the leader's.
-// Retention must also keep the first segment of a leader whose time index is padded with zeros.
+// Retention must also keep the segments of a leader whose time indexes are padded with zeros.
 func TestAFollowerBelowTheLeadersStartKeepsItsLog(t *testing.T) {
 	tier.Shard(t, "stopped")
 	inBothModes(t, func(t *testing.T, mode versions.Mode) {
@@ -145,8 +145,10 @@ func TestAFollowerBelowTheLeadersStartKeepsItsLog(t *testing.T) {
 		c.Stop(1)
 		c.loseFirstSegments(1, lost, 2)
 		require.NoError(c, os.Remove(filepath.Join(c.ReplicaDir(c, 1, lost), "leader-epoch-checkpoint")))
-		index := strings.TrimSuffix(c.Segments(c, 1, padded)[0], "log") + "timeindex"
-		require.NoError(c, os.Truncate(index, 10485756)) // the size of an index before Kafka trims it
+		for _, segment := range c.Segments(c, 1, padded) {
+			const untrimmedSize = 10485756
+			require.NoError(c, os.Truncate(strings.TrimSuffix(segment, "log")+"timeindex", untrimmedSize))
+		}
 		c.Restart(1, 4)
 
 		oldCopies := func(t require.TestingT, topic string) []string {

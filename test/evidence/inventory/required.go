@@ -24,14 +24,14 @@ const lockTarget = "evidence-lock"
 // UpstreamVersions are the Kafka versions whose own tests must pass.
 var UpstreamVersions = []string{"3.9.2", "4.1.0"}
 
-// patchedModules lists the modules that the patch changes in each of [UpstreamVersions].
-var patchedModules = map[string][]string{"3.9.2": {"metadata", "core"}, "4.1.0": {"storage", "metadata", "core"}}
+// patchedModules lists the modules that the patch changes in [UpstreamVersions].
+var patchedModules = []string{"storage", "metadata", "core"}
 
 // UpstreamRuns returns the runs of upstream's tests that a release requires.
 func UpstreamRuns() (runs []evidence.UpstreamRun) {
 	for _, profile := range versions.Profiles {
 		for _, version := range UpstreamVersions {
-			for _, module := range patchedModules[version] {
+			for _, module := range patchedModules {
 				runs = append(runs, evidence.UpstreamRun{Release: version, Profile: profile, Module: module})
 			}
 		}

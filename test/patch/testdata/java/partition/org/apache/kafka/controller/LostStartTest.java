@@ -7,6 +7,7 @@
 package org.apache.kafka.controller;
 
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -26,6 +27,7 @@ import org.apache.kafka.server.storage.log.FetchIsolation;
 import org.apache.kafka.server.storage.log.FetchParams;
 import org.apache.kafka.storage.internals.log.LogReadInfo;
 import org.apache.kafka.storage.internals.log.LogStartOffsetIncrementReason;
+import org.apache.kafka.storage.internals.log.TimeIndex;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -150,14 +152,19 @@ public class LostStartTest extends PartitionFixture {
 
     @Test
     public void aPaddedTimeIndexIsEmptied() throws IOException {
-        var log = partition().localLogOrException();
-        var segment = log.activeSegment();
-        log.roll();
-        segment.timeIndex().resize(1200);
-        segment.timeIndex().maybeAppend(0, 9, true); // the last entry of a padded index has this timestamp
+        var file = Path.of(partition().localLogOrException().parentDir(), "00000000000000000100.timeindex");
+        Files.write(file, ByteBuffer.allocate(1200).putLong(time().milliseconds()).putInt(9).array());
+        try (var index = new TimeIndex(file.toFile(), 100, 1200)) {
+            assertEquals(0, index.entries());
+        }
+    }
 
-        restart(2);
-        assertEquals(0, segment.timeIndexFile().length());
+    @Test
+    public void aDeletionIsStoredWhileNoFollowerFetches() {
+        partition().storeDeletions();
+        replacePartition();
+        leadAgain(2);
+        assertEquals(5, startSeenBy(FOLLOWER, 10));
     }
 
     private void receiveStart(long start) {

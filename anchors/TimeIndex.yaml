@@ -1,0 +1,5 @@
+# Fixes a defect that all supported versions of Kafka have.
+file: storage/src/main/java/org/apache/kafka/storage/internals/log/TimeIndex.java
+anchors:
+- hunk: time-index
+  after: "super(file, baseOffset, maxIndexSize, writable);"
