@@ -1,6 +1,7 @@
 package ci
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -100,4 +101,17 @@ func TestWorkflowsUseThePreferredGo(t *testing.T) {
 			assert.NotContains(t, step.With, "go-version", step.file)
 		}
 	}
+}
+
+// GitHub writes a key only once, so jobs that share one would keep only the files of the first.
+func TestNoTwoJobsShareACacheKey(t *testing.T) {
+	files := map[any]string{}
+	for _, step := range actionSteps(t) {
+		if strings.HasPrefix(step.Uses, "actions/cache@") {
+			assert.NotContains(t, files, step.With["key"], step.file)
+			files[step.With["key"]] = step.file
+		}
+	}
+	assert.Subset(t, slices.Collect(maps.Values(files)),
+		[]string{"../.github/workflows/sentinel.yml", "../.github/workflows/release.yml"})
 }
