@@ -23,7 +23,9 @@ anchors:
 - hunk: lost-start/declare
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
-  older: [{releases: "<4", from: Option(log.leaderEpochCache), to: log.leaderEpochCache}]
+  older:
+  - {releases: "<4", from: Option(log.leaderEpochCache), to: log.leaderEpochCache}
+  - {releases: "<4.1", from: .asScala.exists, to: .exists}
 - hunk: lost-start
   at: "val initialLogStartOffset ="
   replace: localLog.logStartOffset

@@ -35,6 +35,10 @@ anchors:
   older: [{releases: "<4.1", from: logDirs.asScala, to: logDirs}]
 - hunk: set-aside/schedule
   after: 'scheduler.schedule("isr-expiration"'
+- hunk: set-aside/zk
+  releases: "<4"
+  modes: [zk]
+  after: 'scheduler.schedule("isr-expiration"'
 - hunk: set-aside
   before: "if (partitionsToDelete.nonEmpty)"
 - hunk: lease-commit

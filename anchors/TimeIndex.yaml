@@ -2,4 +2,4 @@
 file: storage/src/main/java/org/apache/kafka/storage/internals/log/TimeIndex.java
 anchors:
 - hunk: time-index
-  after: "super(file, baseOffset, maxIndexSize, writable);"
+  before: 'log.debug("Loaded index file'

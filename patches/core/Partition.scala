@@ -103,7 +103,7 @@ val observerOldCopy = new ObserverOldCopy
 
 private def startOver(end: Long): Unit = observerOldCopy.synchronized {
   observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch)
-  checkpointIfLowered(truncateFullyAndStartAt(0, isFuture = false))
+  checkpointIfLowered(log)(truncateFullyAndStartAt(0, isFuture = false))
 }
 
 def deleteOldCopy(): Unit = log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, observerLogStart))
@@ -146,10 +146,15 @@ def storeDeletions(): Unit = leaderLogIfLocal.foreach(startForFollower(_, Long.M
 
 /** The leader's log starts after the end of this one. Only its next answer tells whether it has deleted these records. */
 def skipToLeadersStart(truncate: => Unit): Unit = observerOldCopy.synchronized {
-  log.filter(log => guardsStart(log) && log.logStartOffset < log.logEndOffset)
+  log.filter(log => guardsStart(log) && hasUnexpiredRecords(log))
     .foreach(log => observerOldCopy.keep(log.dir, log.logEndOffset, ObserverOldCopy.NO_LEADER))
   truncate
 }
+
+private def hasUnexpiredRecords(log: UnifiedLog): Boolean =
+  log.logSegments(log.logStartOffset, log.logEndOffset).asScala.exists { segment =>
+    !log.config.delete || log.config.retentionMs < 0 || time.milliseconds - segment.largestTimestamp <= log.config.retentionMs
+  }
 
 /** The offset at which the log should start. */
 private def intendedStart(log: UnifiedLog, start: Long): Long =
@@ -212,10 +217,10 @@ private def divergeAtStart(log: UnifiedLog, fetchOffset: Long): LogReadInfo = {
     log.lastStableOffset)
 }
 
-private def checkpointIfLowered(truncate: => Unit): Unit = {
-  val start = log.fold(0L)(_.logStartOffset)
+private def checkpointIfLowered(truncated: Option[UnifiedLog])(truncate: => Unit): Unit = {
+  val start = truncated.fold(0L)(_.logStartOffset)
   truncate
-  if (log.exists(_.logStartOffset < start) && hasObserverList) logManager.checkpointLogStartOffsets()
+  if (truncated.exists(_.logStartOffset < start) && hasObserverList) logManager.checkpointLogStartOffsets()
 }
 
 // endregion
@@ -227,7 +232,7 @@ else UPSTREAM
 // endregion
 
 // region empty-log/checkpoint: after a crash, Kafka would apply the old start to the new records
-checkpointIfLowered(UPSTREAM)
+checkpointIfLowered(if (isFuture) futureLog else log)(UPSTREAM)
 // endregion
 
 // region move-files: Kafka moves only the records to another log directory

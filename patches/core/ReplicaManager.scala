@@ -50,7 +50,7 @@ def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = to
       if (logDirFailureChannel.hasOfflineLogDir(log.get.parentDir))
         throw new KafkaStorageException(s"Cannot end the move of $tp; repair ${log.get.parentDir}, or remove it from log.dirs")
       // Either log can have lost records, so the copy is set aside and reported.
-      new ObserverOldCopy().keep(copy.get.dir, 0, 0)
+      scala.util.Try(new ObserverOldCopy().keep(copy.get.dir, 0, 0)) // a full disk must not stop the broker
       logManager.asyncDelete(tp, true, true, true)
     }
   }
@@ -84,6 +84,16 @@ private def oldCopies: Map[String, String] = {
 
 // region set-aside/schedule: Kafka itself sets a replica aside if it was removed while the broker was offline
 scheduler.schedule("observer-set-aside", () => protectSetAside(), 2000L, 2000L)
+// endregion
+
+// region set-aside/zk: the ZooKeeper controller tells no offline broker to remove a replica
+if (config.requiresZookeeper) scheduler.schedule("observer-removed", () => replicaStateChangeLock.synchronized {
+  val removed: Set[StopPartition] = logManager.allLogs.filter { log =>
+    val partition = metadataCache.getPartitionInfo(log.topicPartition.topic, log.topicPartition.partition)
+    partition.exists(!_.replicas.contains(config.brokerId)) && !log.isFuture && mayHaveLastCopy(log.dir)
+  }.map(log => StopPartition(log.topicPartition, deleteLocalLog = true)).toSet
+  if (removed.nonEmpty) stopPartitions(removed)
+}, 2000L, 2000L)
 // endregion
 
 // region set-aside: a reassignment that was under way must not delete records that the leader may lack

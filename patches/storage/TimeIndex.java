@@ -2,6 +2,10 @@
 // Hunks for upstream's TimeIndex.java; see anchors/TimeIndex.yaml.
 
 // region time-index: a power loss can leave zeros at the end of this file, which retention takes for the year 1970
-// Without entries, Kafka uses the time at which the segment was last written.
-if (writable && lastEntryFromIndexFile().equals(new TimestampOffset(0, baseOffset))) truncateToEntries0(0);
+// The segment then counts as of the time when it was last written, as it does without an index.
+if (writable && lastEntry.equals(new TimestampOffset(0, baseOffset))) {
+    File segment = new File(file.getParent(), file.getName().replace(".timeindex", ".log"));
+    truncateToEntries(0);
+    maybeAppend(segment.lastModified(), baseOffset, true);
+}
 // endregion

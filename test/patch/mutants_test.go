@@ -128,7 +128,7 @@ var mutants = map[build][]mutant{
 			from: "log.logEndOffset, ObserverOldCopy.NO_LEADER",
 			to:   "0, ObserverOldCopy.NO_LEADER",
 		},
-		{hook: "time-index", test: "LostStartTest#aPaddedTimeIndexIsEmptied"},
+		{hook: "time-index", test: "LostStartTest#aPaddedTimeIndexGetsTheTimeOfItsSegment"},
 		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerGoesBackToTheStart"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{

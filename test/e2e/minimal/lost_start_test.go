@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -128,24 +129,24 @@ func TestFollowersDeleteOnlyWhatALeaderHasDeleted(t *testing.T) {
 func TestAFollowerBelowTheLeadersStartKeepsItsLog(t *testing.T) {
 	tier.Shard(t, "stopped")
 	inBothModes(t, func(t *testing.T, mode versions.Mode) {
-		const lost, purged, padded, expired = "lost", "purged", "padded", "expired"
+		const lost, purged, padded, active, expired = "lost", "purged", "padded", "active", "expired"
 		spec := guardedSpec(mode)
 		spec.Properties["log.retention.check.interval.ms"] = "500"
 		c := newGuardedCluster(framework.StartMinimal(t, spec))
-		for _, topic := range []string{lost, purged, padded, expired} {
+		for _, topic := range []string{lost, purged, padded, active, expired} {
 			c.Create(topic, []int32{1, 4}, "segment.bytes=1048576", "min.insync.replicas=1")
 			c.writeSegments(topic, 1)
 			c.AwaitCommitted(4, topic, 1)
 		}
 		c.Stop(4)
-		for _, topic := range []string{lost, purged, padded, expired} {
+		for _, topic := range []string{lost, purged, padded} {
 			c.writeSegments(topic, 2)
 		}
 		c.deleteBefore(purged, 2)
 		c.Stop(1)
 		c.loseFirstSegments(1, lost, 2)
 		require.NoError(c, os.Remove(filepath.Join(c.ReplicaDir(c, 1, lost), "leader-epoch-checkpoint")))
-		for _, segment := range c.Segments(c, 1, padded) {
+		for _, segment := range append(c.Segments(c, 1, padded), c.Segments(c, 1, active)...) {
 			const untrimmedSize = 10485756
 			require.NoError(c, os.Truncate(strings.TrimSuffix(segment, "log")+"timeindex", untrimmedSize))
 		}
@@ -168,6 +169,11 @@ func TestAFollowerBelowTheLeadersStartKeepsItsLog(t *testing.T) {
 		c.deleteBefore(lost, 2)
 		c.Await("DeleteRecords has given them up", func(t *assert.CollectT) { require.Empty(t, oldCopies(t, lost)) })
 
+		client := c.Client()
+		defer client.Close()
+		backfill := &kgo.Record{Topic: active, Timestamp: time.Now().AddDate(0, -1, 0)}
+		require.NoError(c, client.ProduceSync(c.Context(), backfill).FirstErr())
+
 		// The second deletion shows that retention has made a whole pass over the logs.
 		c.ConfigureTopics("retention.ms", "1", expired)
 		for range 2 {
@@ -175,8 +181,10 @@ func TestAFollowerBelowTheLeadersStartKeepsItsLog(t *testing.T) {
 			c.writeSegments(expired, 1)
 			c.Await("retention has run", func(t *assert.CollectT) { require.Greater(t, c.logStart(1, expired), start) })
 		}
-		require.Zero(c, c.logStart(1, padded))
-		require.Zero(c, c.logStart(4, padded))
+		for _, topic := range []string{padded, active} {
+			require.Zero(c, c.logStart(1, topic), topic)
+			require.Zero(c, c.logStart(4, topic), topic)
+		}
 	})
 }
 

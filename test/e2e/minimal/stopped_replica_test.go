@@ -228,3 +228,28 @@ func (logs stoppedLogs) rollBack(c guardedCluster) {
 	c.writeSequence(compacted, 1, 2)
 	c.AwaitSameLogs()
 }
+
+func TestAStoppedReplicaThatIsRemovedWhileOfflineIsReported(t *testing.T) {
+	tier.Shard(t, "stopped")
+	inBothModes(t, func(t *testing.T, mode versions.Mode) {
+		const topic = "removed"
+		c := newGuardedCluster(framework.StartMinimal(t, guardedSpec(mode)))
+		c.Create(topic, []int32{1, 4}, "min.insync.replicas=1")
+		kept := c.commit(topic, 0, 20, 4)
+		c.Kill(1)
+		c.loseFrom(10, topic, 1)
+		c.Converge()
+		c.Restart(1)
+		c.requireKept(topic, kept, 10, 4)
+
+		c.Stop(4)
+		c.Reassign(topic, 1, 2)
+		c.Restart(4)
+
+		c.Await("the broker reports the directory", func(t *assert.CollectT) {
+			directory := c.ObserverState(4)["old-copy."+topic+"-0"]
+			segments, _ := filepath.Glob(filepath.Join(directory, "observer-old-copy-*", "*.log"))
+			require.NotEmpty(t, segments)
+		})
+	})
+}

@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.TimeUnit;
 
 import kafka.server.metadata.KRaftMetadataCache;
 import org.apache.kafka.common.Uuid;
@@ -25,9 +26,11 @@ import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.server.storage.log.FetchIsolation;
 import org.apache.kafka.server.storage.log.FetchParams;
+import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogReadInfo;
 import org.apache.kafka.storage.internals.log.LogStartOffsetIncrementReason;
 import org.apache.kafka.storage.internals.log.TimeIndex;
+import org.apache.kafka.storage.internals.log.TimestampOffset;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -145,17 +148,29 @@ public class LostStartTest extends PartitionFixture {
         assertEquals(0, oldCopyBytes());
     }
 
+    @Test
+    public void aFollowerKeepsNothingThatHasExpired() {
+        partition().localLogOrException().updateConfig(new LogConfig(Map.of("retention.ms", "1000")));
+        time().sleep(TimeUnit.DAYS.toMillis(1));
+        follow(2, FOLLOWER);
+        fetcher().truncateFullyAndStartAt(topicPartition(), 20);
+        assertEquals(0, oldCopyBytes());
+    }
+
     private boolean reportsOldCopy() {
         partition().deleteOldCopy();
         return partition().observerOldCopy().unconfirmed != null;
     }
 
     @Test
-    public void aPaddedTimeIndexIsEmptied() throws IOException {
+    public void aPaddedTimeIndexGetsTheTimeOfItsSegment() throws IOException {
         var file = Path.of(partition().localLogOrException().parentDir(), "00000000000000000100.timeindex");
-        Files.write(file, ByteBuffer.allocate(1200).putLong(time().milliseconds()).putInt(9).array());
-        try (var index = new TimeIndex(file.toFile(), 100, 1200)) {
-            assertEquals(0, index.entries());
+        var segment = Files.createFile(file.resolveSibling("00000000000000000100.log")).toFile();
+        byte[] padded = ByteBuffer.allocate(1200).putLong(time().milliseconds()).putInt(9).array();
+        for (byte[] content : List.of(padded, new byte[12])) {
+            try (var index = new TimeIndex(Files.write(file, content).toFile(), 100, 1200)) {
+                assertEquals(new TimestampOffset(segment.lastModified(), 100), index.lastEntry());
+            }
         }
     }
 
@@ -215,6 +230,18 @@ public class LostStartTest extends PartitionFixture {
         assertTrue(Files.readString(checkpoint).contains(" 5"));
         follow(2, FOLLOWER);
         partition().truncateTo(0, false);
+        assertFalse(Files.readString(checkpoint).contains(" 5"));
+    }
+
+    @Test
+    public void soIsThatOfACopyForAnotherLogDirectory() throws IOException {
+        startMove();
+        var copy = partition().futureLocalLogOrException();
+        copy.truncateFullyAndStartAt(3, Optional.of(5L));
+        var checkpoint = Path.of(copy.parentDir(), "log-start-offset-checkpoint");
+        logManager().checkpointLogStartOffsets();
+        assertTrue(Files.readString(checkpoint).contains(" 5"));
+        partition().truncateTo(0, true);
         assertFalse(Files.readString(checkpoint).contains(" 5"));
     }
 
