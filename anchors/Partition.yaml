@@ -54,6 +54,8 @@ anchors:
 - hunk: move-files
   at: "if (log.exists(_.logEndOffset == futurePartitionLog.logEndOffset))"
   replace: log.exists(_.logEndOffset == futurePartitionLog.logEndOffset)
+- hunk: move-files/resume
+  after: "updateHighWatermark(log)"
 - hunk: lag
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

@@ -20,9 +20,6 @@ anchors:
   after: 'scheduler.schedule("isr-expiration"'
 - hunk: start-over
   after: 'scheduler.schedule("isr-expiration"'
-- hunk: move-files/resume
-  after: 'scheduler.schedule("isr-expiration"'
-  older: [{releases: "<4.4", from: allLogs.asScala, to: allLogs}]
 - hunk: lost-start
   after: 'scheduler.schedule("isr-expiration"'
 - hunk: refusal

@@ -103,7 +103,7 @@ val observerOldCopy = new ObserverOldCopy
 
 private def startOver(end: Long): Unit = observerOldCopy.synchronized {
   observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch)
-  checkpointIfLowered(log)(truncateFullyAndStartAt(0, isFuture = false))
+  trackTruncation(log)(truncateFullyAndStartAt(0, isFuture = false))
 }
 
 def deleteOldCopy(): Unit = log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, observerLogStart))
@@ -145,8 +145,8 @@ def onLeadersStart(log: UnifiedLog, start: Long): Unit =
 def storeDeletions(): Unit = leaderLogIfLocal.foreach(startForFollower(_, Long.MaxValue))
 
 /** The leader's log starts after the end of this one. Only its next answer tells whether it has deleted these records. */
-def skipToLeadersStart(truncate: => Unit): Unit = observerOldCopy.synchronized {
-  log.filter(log => guardsStart(log) && hasUnexpiredRecords(log))
+def skipToLeadersStart(knowsRetention: Boolean)(truncate: => Unit): Unit = observerOldCopy.synchronized {
+  log.filter(log => guardsStart(log) && (if (knowsRetention) hasUnexpiredRecords(log) else log.size > 0))
     .foreach(log => observerOldCopy.keep(log.dir, log.logEndOffset, ObserverOldCopy.NO_LEADER))
   truncate
 }
@@ -217,10 +217,16 @@ private def divergeAtStart(log: UnifiedLog, fetchOffset: Long): LogReadInfo = {
     log.lastStableOffset)
 }
 
-private def checkpointIfLowered(truncated: Option[UnifiedLog])(truncate: => Unit): Unit = {
+/** Set if the log was emptied after the copy of a move had read it. The new log can have records that the copy lacks. */
+@volatile private var isCopyStale = false
+
+private def trackTruncation(truncated: Option[UnifiedLog])(truncate: => Unit): Unit = {
   val start = truncated.fold(0L)(_.logStartOffset)
   truncate
   if (truncated.exists(_.logStartOffset < start) && hasObserverList) logManager.checkpointLogStartOffsets()
+
+  if (futureLog.forall(copy => log.exists(copy.logEndOffset <= _.logStartOffset))) isCopyStale = false
+  else if (log.exists(_.size == 0) && hasObserverList) isCopyStale = true
 }
 
 // endregion
@@ -232,12 +238,16 @@ else UPSTREAM
 // endregion
 
 // region empty-log/checkpoint: after a crash, Kafka would apply the old start to the new records
-checkpointIfLowered(if (isFuture) futureLog else log)(UPSTREAM)
+trackTruncation(if (isFuture) futureLog else log)(UPSTREAM)
+// endregion
+
+// region move-files/resume: a move starts again after a restart, because its copy can have gaps, or have missed truncations
+if (isFutureReplica && hasObserverList) trackTruncation(Some(log))(truncateFullyAndStartAt(0, isFuture = true))
 // endregion
 
 // region move-files: Kafka moves only the records to another log directory
 (UPSTREAM && log.exists { current =>
-  val mayMove = !ObserverOldCopy.existsIn(current.dir) // hard links cannot follow
+  val mayMove = !isCopyStale && !ObserverOldCopy.existsIn(current.dir) // hard links cannot follow
   if (mayMove) ObserverCell.copyAll(current.dir, futurePartitionLog.dir)
   mayMove
 })

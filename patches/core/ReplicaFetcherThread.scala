@@ -14,7 +14,7 @@ partition.onLeadersStart(log, partitionData.logStartOffset)
 // endregion
 
 // region lost-start/skip: the leader may have lost the records that Kafka deletes here
-partition.skipToLeadersStart(UPSTREAM)
+partition.skipToLeadersStart(knowsRetention = !replicaMgr.isStarting)(UPSTREAM)
 // endregion
 
 // region start-over: the old copy of a log is no longer needed once the new one has caught up

@@ -35,10 +35,6 @@ def isStarting: Boolean = !highWatermarkCheckPointThreadStarted.get
 
 // endregion
 
-// region move-files/resume: a power loss can have left a gap in the part of a copy that was not flushed
-logManager.allLogs.asScala.filter(_.isFuture).foreach(copy => copy.truncateTo(copy.recoveryPoint))
-// endregion
-
 // region move-files: a crash can strike after the controller has heard of a move, and before the copy is complete
 def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = topics.topicsById.values.forEach { topic =>
   topic.partitions.forEach { (id, partition) =>

@@ -13,7 +13,6 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 
 import kafka.server.metadata.KRaftMetadataCache;
 import org.apache.kafka.common.Uuid;
@@ -34,6 +33,8 @@ import org.apache.kafka.storage.internals.log.TimestampOffset;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -148,13 +149,16 @@ public class LostStartTest extends PartitionFixture {
         assertEquals(0, oldCopyBytes());
     }
 
-    @Test
-    public void aFollowerKeepsNothingThatHasExpired() {
+    /** A starting broker has yet to apply its dynamic defaults. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    public void aFollowerKeepsNothingThatHasExpired(boolean isStarting) throws IOException {
+        this.isStarting = isStarting;
         partition().localLogOrException().updateConfig(new LogConfig(Map.of("retention.ms", "1000")));
-        time().sleep(TimeUnit.DAYS.toMillis(1));
+        partition().localLogOrException().activeSegment().setLastModified(time().milliseconds() - 5000);
         follow(2, FOLLOWER);
         fetcher().truncateFullyAndStartAt(topicPartition(), 20);
-        assertEquals(0, oldCopyBytes());
+        assertEquals(isStarting, oldCopyBytes() > 0);
     }
 
     private boolean reportsOldCopy() {

@@ -329,17 +329,32 @@ public class TruncationTest extends PartitionFixture {
     }
 
     @Test
-    public void aMoveResumesFromWhatWasFlushed() {
-        interruptMove(false);
-        var copy = logManager().getLog(topicPartition(), true).get();
-        for (long offset = 11; offset < 14; offset++) {
-            copy.appendAsFollower(MemoryRecords.withRecords(offset, Compression.NONE, 3, new SimpleRecord(new byte[1])), 3);
-            if (offset == 11) copy.flush(false);
-        }
+    public void aMoveStartsAgainAfterARestart() {
+        observeTwoEpochs(Map.of());
+        String target = startMove();
+        var copy = partition().futureLocalLogOrException();
+        assertEquals(11, copy.logEndOffset());
 
-        withReplicaManager(ReplicaManager::startup);
+        restart(4);
+        partition().maybeCreateFutureReplica(target, offsetCheckpoints(), topicId());
 
-        assertEquals(12, copy.logEndOffset());
+        assertEquals(0, copy.logEndOffset());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, true", "5, false"})
+    public void aCopyFromBeforeTheLogWasEmptiedDoesNotReplaceIt(long copyIsTruncatedTo, boolean replaces) {
+        observeTwoEpochs(Map.of());
+        startMove();
+        var copy = partition().futureLocalLogOrException();
+
+        partition().truncateTo(0, false);
+        appendAsFollower(0, 4);
+        appendAsFollower(9, 4);
+        partition().truncateTo(copyIsTruncatedTo, true);
+        copy.appendAsFollower(MemoryRecords.withRecords(9L, Compression.NONE, 4, new SimpleRecord(new byte[1])), 4);
+
+        assertEquals(replaces, partition().maybeReplaceCurrentWithFutureReplica());
     }
 
     @Test
