@@ -148,13 +148,30 @@ func (l *ledger) leader(t require.TestingT, topic string, partition int32) int32
 // stopReplication throttles the lagging topics so that they no longer reach west. Kafka does not throttle a follower
 // that is caught up, so the function also moves the leaders, which resets that state.
 func (l *ledger) stopReplication() {
-	l.ConfigureTopics(kafka.ThrottledReplicas, "0:3,0:4", laggingTopics...)
 	for _, topic := range laggingTopics {
+		l.throttle(topic)
 		if l.leader(l, topic, 0) == 1 {
 			l.MoveLeader(topic, l.existing(2, 1, 3, 4)...)
 		} else {
 			l.MoveLeader(topic, l.existing(1, 2, 3, 4)...)
 		}
+	}
+}
+
+// throttle returns once west knows the throttle. With ZooKeeper, that could otherwise be after the next leader epoch.
+func (l *ledger) throttle(topic string) {
+	applied := "Processing override for entityPath: topics/" + topic + " with"
+	before := map[int32]int{}
+	if l.usesZooKeeper() {
+		for _, observer := range l.existing(west...) {
+			before[observer] = l.LogLines(l, observer, applied)
+		}
+	}
+	l.ConfigureTopics(kafka.ThrottledReplicas, "0:3,0:4", topic)
+	for observer, count := range before {
+		l.Await("the observer applies the throttle", func(t *assert.CollectT) {
+			require.Greater(t, l.LogLines(t, observer, applied), count)
+		})
 	}
 }
 
