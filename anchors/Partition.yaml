@@ -54,8 +54,9 @@ anchors:
 - hunk: move-files
   at: "if (log.exists(_.logEndOffset == futurePartitionLog.logEndOffset))"
   replace: log.exists(_.logEndOffset == futurePartitionLog.logEndOffset)
-- hunk: move-files/resume
-  after: "updateHighWatermark(log)"
+- hunk: move-restart/declare
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
 - hunk: lag
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

@@ -103,7 +103,7 @@ val observerOldCopy = new ObserverOldCopy
 
 private def startOver(end: Long): Unit = observerOldCopy.synchronized {
   observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch)
-  trackTruncation(log)(truncateFullyAndStartAt(0, isFuture = false))
+  trackTruncation(isFuture = false)(truncateFullyAndStartAt(0, isFuture = false))
 }
 
 def deleteOldCopy(): Unit = log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, observerLogStart))
@@ -217,16 +217,12 @@ private def divergeAtStart(log: UnifiedLog, fetchOffset: Long): LogReadInfo = {
     log.lastStableOffset)
 }
 
-/** Set if the log was emptied after the copy of a move had read it. The new log can have records that the copy lacks. */
-@volatile private var isCopyStale = false
-
-private def trackTruncation(truncated: Option[UnifiedLog])(truncate: => Unit): Unit = {
+private def trackTruncation(isFuture: Boolean)(truncate: => Unit): Unit = {
+  val truncated = if (isFuture) futureLog else log
   val start = truncated.fold(0L)(_.logStartOffset)
   truncate
+  if (!isFuture) log.foreach(log => truncatedTo.accumulateAndGet(log.logEndOffset, _ min _))
   if (truncated.exists(_.logStartOffset < start) && hasObserverList) logManager.checkpointLogStartOffsets()
-
-  if (futureLog.forall(copy => log.exists(copy.logEndOffset <= _.logStartOffset))) isCopyStale = false
-  else if (log.exists(_.size == 0) && hasObserverList) isCopyStale = true
 }
 
 // endregion
@@ -238,16 +234,28 @@ else UPSTREAM
 // endregion
 
 // region empty-log/checkpoint: after a crash, Kafka would apply the old start to the new records
-trackTruncation(if (isFuture) futureLog else log)(UPSTREAM)
+trackTruncation(isFuture)(UPSTREAM)
 // endregion
 
-// region move-files/resume: a move starts again after a restart, because its copy can have gaps, or have missed truncations
-if (isFutureReplica && hasObserverList) trackTruncation(Some(log))(truncateFullyAndStartAt(0, isFuture = true))
+// region move-restart/declare: Kafka does not always pass a truncation on to the copy of a move between log directories
+/** The lowest end that the log has had since the move last asked. A copy from before the broker's start is not trusted. */
+private val truncatedTo = new java.util.concurrent.atomic.AtomicLong(0)
+
+/** Whether the log was truncated since the last call. If so, a copy that has read beyond that point is emptied. */
+def invalidatesCopy(): Boolean = {
+  val end = truncatedTo.getAndSet(Long.MaxValue)
+  val isTruncated = end != Long.MaxValue && hasObserverList
+  if (isTruncated && futureLog.exists(_.logEndOffset > end))
+    trackTruncation(isFuture = true)(truncateFullyAndStartAt(0, isFuture = true))
+  isTruncated
+}
+
 // endregion
 
 // region move-files: Kafka moves only the records to another log directory
 (UPSTREAM && log.exists { current =>
-  val mayMove = !isCopyStale && !ObserverOldCopy.existsIn(current.dir) // hard links cannot follow
+  val isCopyValid = truncatedTo.get == Long.MaxValue || !hasObserverList
+  val mayMove = isCopyValid && !ObserverOldCopy.existsIn(current.dir) // hard links cannot follow
   if (mayMove) ObserverCell.copyAll(current.dir, futurePartitionLog.dir)
   mayMove
 })

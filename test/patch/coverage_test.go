@@ -73,10 +73,11 @@ var upstreamTests = map[string]string{
 	"PartitionStateMachine.scala":   `PartitionStateMachine|PartitionLeaderElectionAlgorithms`,
 	"RemoteLeaderEndPoint.scala":    `RemoteLeaderEndPoint`,
 	"ReplicaFetcherThread.scala":    `ReplicaFetch\w*`,
-	"ReplicaManager.scala":          `ReplicaManager\w*|ReplicaAlterLogDirsThread`,
+	"ReplicaManager.scala":          `ReplicaManager\w*`,
 	"TransactionCoordinator.scala":  `TransactionCoordinator`,
 	"ZkAdminManager.scala":          `ZkAdminManager|CreateTopicsRequest`,
 
+	"ReplicaAlterLogDirsThread.scala":    `ReplicaAlterLogDirsThread`,
 	channelManager:                       `\w+ToControllerRequestThread`,
 	"NodeToControllerRequestThread.java": `NodeToControllerRequestThread`,
 }

@@ -130,6 +130,7 @@ var mutants = map[build][]mutant{
 		},
 		{hook: "time-index", test: "LostStartTest#aPaddedTimeIndexGetsTheTimeOfItsSegment"},
 		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerGoesBackToTheStart"},
+		{hook: "move-restart", test: "TruncationTest#aMoveStartsAgainAfterARestart"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{
 			hook: "placer",

@@ -361,6 +361,7 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         String other = (log.parentDir().equals(logDir1().getAbsolutePath()) ? logDir2() : logDir1()).getAbsolutePath();
         logManager().maybeUpdatePreferredLogDir(topicPartition(), other);
         partition().maybeCreateFutureReplica(other, offsetCheckpoints(), topicId());
+        partition().invalidatesCopy();
         partition().truncateFullyAndStartAt(logEnd(), true, Optional.empty());
         return other;
     }

@@ -16,12 +16,14 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 
+import kafka.server.ReplicaAlterLogDirsThread;
 import kafka.server.ReplicaFetcherThread;
 import kafka.server.ReplicaManager;
 
 import org.apache.kafka.common.Uuid;
 import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.errors.KafkaStorageException;
+import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.common.metadata.PartitionRecord;
@@ -30,7 +32,10 @@ import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.image.TopicsImage;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverOldCopy;
+import org.apache.kafka.server.LeaderEndPoint;
 import org.apache.kafka.server.ResultWithPartitions;
+import org.apache.kafka.server.common.DirectoryEventHandler;
+import org.apache.kafka.server.network.BrokerEndPoint;
 
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -46,6 +51,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.mockito.ArgumentMatchers.any;
 import static org.mockito.Mockito.doAnswer;
 import static org.mockito.Mockito.doReturn;
+import static org.mockito.Mockito.mock;
 import static org.mockito.Mockito.when;
 import static scala.jdk.javaapi.CollectionConverters.asScala;
 
@@ -337,24 +343,37 @@ public class TruncationTest extends PartitionFixture {
 
         restart(4);
         partition().maybeCreateFutureReplica(target, offsetCheckpoints(), topicId());
+        answerMove();
 
         assertEquals(0, copy.logEndOffset());
     }
 
     @ParameterizedTest
-    @CsvSource({"0, true", "5, false"})
-    public void aCopyFromBeforeTheLogWasEmptiedDoesNotReplaceIt(long copyIsTruncatedTo, boolean replaces) {
+    @CsvSource({"0, 0", "10, 0", "11, 11"})
+    public void aMoveStartsAgainIfItHasReadTruncatedRecords(long truncatedTo, long endOfCopy) {
         observeTwoEpochs(Map.of());
         startMove();
         var copy = partition().futureLocalLogOrException();
+        appendAsFollower(11, 3);
 
-        partition().truncateTo(0, false);
-        appendAsFollower(0, 4);
-        appendAsFollower(9, 4);
-        partition().truncateTo(copyIsTruncatedTo, true);
-        copy.appendAsFollower(MemoryRecords.withRecords(9L, Compression.NONE, 4, new SimpleRecord(new byte[1])), 4);
+        partition().truncateTo(truncatedTo, false);
+        if (truncatedTo < 11) appendAsFollower(10, 4);
+        assertFalse(partition().maybeReplaceCurrentWithFutureReplica());
+        answerMove();
 
-        assertEquals(replaces, partition().maybeReplaceCurrentWithFutureReplica());
+        assertEquals(endOfCopy, copy.logEndOffset());
+    }
+
+    /** The thread of the move gets a response without records. */
+    private void answerMove() {
+        ReplicaManager replicas = mock();
+        doReturn(partition()).when(replicas).getPartitionOrException(topicPartition());
+        var leader = mock(LeaderEndPoint.class);
+        when(leader.brokerEndPoint()).thenReturn(new BrokerEndPoint(LEADER, "localhost", -1));
+        var thread = new ReplicaAlterLogDirsThread("move", leader, failedPartitions, replicas, mock(), mock(), 0,
+            DirectoryEventHandler.NOOP);
+        thread.processPartitionData(topicPartition(), partition().futureLocalLogOrException().logEndOffset(), 4,
+            new FetchResponseData.PartitionData().setRecords(MemoryRecords.EMPTY));
     }
 
     @Test

@@ -1,0 +1,4 @@
+file: core/src/main/scala/kafka/server/ReplicaAlterLogDirsThread.scala
+anchors:
+- hunk: move-restart
+  before: "val logAppendInfo = if (records.sizeInBytes"
