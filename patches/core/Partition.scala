@@ -106,6 +106,8 @@ private def startOver(end: Long): Unit = observerOldCopy.synchronized {
   trackTruncation(isFuture = false)(truncateFullyAndStartAt(0, isFuture = false))
 }
 
+def keepsOldCopy: Boolean = log.exists(log => ObserverOldCopy.existsIn(log.dir))
+
 def deleteOldCopy(): Unit = log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, observerLogStart))
 
 // endregion
@@ -255,7 +257,7 @@ def invalidatesCopy(): Boolean = {
 // region move-files: Kafka moves only the records to another log directory
 (UPSTREAM && log.exists { current =>
   val isCopyValid = truncatedTo.get == Long.MaxValue || !hasObserverList
-  val mayMove = isCopyValid && !ObserverOldCopy.existsIn(current.dir) // hard links cannot follow
+  val mayMove = isCopyValid && !keepsOldCopy // hard links cannot follow
   if (mayMove) ObserverCell.copyAll(current.dir, futurePartitionLog.dir)
   mayMove
 })

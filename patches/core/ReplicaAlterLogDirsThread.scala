@@ -8,3 +8,8 @@ if (partition.invalidatesCopy()) {
 }
 
 // endregion
+
+// region move-files: a move that waits for an old copy must let the other moves go on
+if (records.sizeInBytes == 0 && partition.keepsOldCopy) backOff(topicPartition)
+
+// endregion

@@ -48,6 +48,7 @@ public final class ObserverCell {
 
     /** Copies all files of the patch, because Kafka moves only the records to another log directory. */
     public static void copyAll(File from, File to) {
+        new File(to, "observer-refusal").delete(); // KRaft asks twice, and a refusal can end in between
         File[] files = from.listFiles(file -> file.getName().startsWith("observer-"));
         for (File file : files == null ? new File[0] : files) {
             try {

@@ -40,8 +40,6 @@ public final class ObserverTruncationGuard {
         /** Whether there is a record in [from, until). */
         boolean hasRecords(long from, long until);
         boolean isCompacted();
-        /** Whether the cleaner may have read the record at this offset. */
-        boolean isCleanable(long offset);
         boolean allowsUncleanElections();
         /** Starts over; see {@link ObserverOldCopy#keep}. */
         void empty(long end);
@@ -159,10 +157,10 @@ public final class ObserverTruncationGuard {
                 return false;
             }
 
-            // Compaction can also hide a fork from the leader. And this log's cleaner may have removed older values in
-            // favor of the records that are deleted now, which only a new copy brings back.
-            boolean mayHideFork = log.isCompacted() && fork() < from && leaderEnd < electedEnd;
-            if (mayHideFork || log.isCleanable(from) && log.hasRecords(from, committed)) log.empty(from);
+            // Compaction can also hide a fork from the leader. And a cleaner, here or on the broker that this log was
+            // copied from, may have removed older values in favor of the records that are deleted now.
+            boolean mayHideFork = fork() < from && leaderEnd < electedEnd;
+            if (log.isCompacted() && (mayHideFork || log.hasRecords(from, committed))) log.empty(from);
             resume();
         }
         if (from < committed) setCommitted(Math.min(from, log.endOffset()));

@@ -16,6 +16,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 
+import kafka.server.InitialFetchState;
 import kafka.server.ReplicaAlterLogDirsThread;
 import kafka.server.ReplicaFetcherThread;
 import kafka.server.ReplicaManager;
@@ -33,6 +34,7 @@ import org.apache.kafka.image.TopicsImage;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverOldCopy;
 import org.apache.kafka.server.LeaderEndPoint;
+import org.apache.kafka.server.PartitionFetchState;
 import org.apache.kafka.server.ResultWithPartitions;
 import org.apache.kafka.server.common.DirectoryEventHandler;
 import org.apache.kafka.server.network.BrokerEndPoint;
@@ -116,7 +118,7 @@ public class TruncationTest extends PartitionFixture {
         # cleanup.policy, the leader's first offset from 10 on (-1: throttled), end of the log, stops
         compact, 10, 11, true
         compact, 19, 11, true
-        compact, 20, 10, false
+        compact, 20,  0, false
         delete,  20, 11, true
         compact, -1, 11, false
         """)
@@ -158,10 +160,8 @@ public class TruncationTest extends PartitionFixture {
     public void removingOnlyAGapLosesNothing() throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
         appendAsFollower(20, 4);
-        partition().localLogOrException().maybeUpdateHighWatermark(21);
+        partition().localLogOrException().maybeUpdateHighWatermark(20);
         follow(6, 102);
-        leadersFirstOffset = 30;
-        diverge(3, 30);
         diverge(3, 11);
         assertEquals(11, logEnd());
         assertFalse(isStopped());
@@ -289,6 +289,25 @@ public class TruncationTest extends PartitionFixture {
     }
 
     @Test
+    public void aRefusalThatEndsDuringAMoveDoesNotReturn() {
+        stopAt(10, Map.of());
+        startMove();
+        assertTrue(partition().runCallbackIfFutureReplicaCaughtUp(future -> scala.runtime.BoxedUnit.UNIT));
+        partition().truncationGuard().resume();
+
+        assertTrue(partition().maybeReplaceCurrentWithFutureReplica());
+        assertFalse(Files.exists(refusal()));
+    }
+
+    @Test
+    public void aMoveThatWaitsForAnOldCopyBacksOff() throws IOException {
+        observeTwoEpochs(Map.of());
+        new ObserverOldCopy().keep(partition().localLogOrException().dir(), 5, 1);
+        startMove();
+        assertTrue(answerMove().isDelayed());
+    }
+
+    @Test
     public void aRefusalMovesToAnotherDirectory() {
         stopAt(10, Map.of());
         String other = startMove();
@@ -364,16 +383,22 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(endOfCopy, copy.logEndOffset());
     }
 
-    /** The thread of the move gets a response without records. */
-    private void answerMove() {
+    /** The thread of the move gets a response without records. Returns its state afterwards. */
+    private PartitionFetchState answerMove() {
         ReplicaManager replicas = mock();
         doReturn(partition()).when(replicas).getPartitionOrException(topicPartition());
+        var copy = partition().futureLocalLogOrException();
+        doReturn(copy).when(replicas).futureLocalLogOrException(topicPartition());
+        doReturn(true).when(replicas).futureLogExists(topicPartition());
         var leader = mock(LeaderEndPoint.class);
-        when(leader.brokerEndPoint()).thenReturn(new BrokerEndPoint(LEADER, "localhost", -1));
-        var thread = new ReplicaAlterLogDirsThread("move", leader, failedPartitions, replicas, mock(), mock(), 0,
+        var endPoint = new BrokerEndPoint(LEADER, "localhost", -1);
+        when(leader.brokerEndPoint()).thenReturn(endPoint);
+        var thread = new ReplicaAlterLogDirsThread("move", leader, failedPartitions, replicas, mock(), mock(), 60_000,
             DirectoryEventHandler.NOOP);
-        thread.processPartitionData(topicPartition(), partition().futureLocalLogOrException().logEndOffset(), 4,
+        thread.addPartitions(asScala(Map.of(topicPartition(), new InitialFetchState(topicId(), endPoint, 4, copy.logEndOffset()))));
+        thread.processPartitionData(topicPartition(), copy.logEndOffset(), 4,
             new FetchResponseData.PartitionData().setRecords(MemoryRecords.EMPTY));
+        return thread.fetchState(topicPartition()).get();
     }
 
     @Test
@@ -535,17 +560,14 @@ public class TruncationTest extends PartitionFixture {
 
     @ParameterizedTest
     @CsvSource(textBlock = """
-        # cleanup.policy, the cleaner may have read offset 10, the leader's answer, end of the log
-        compact, true,  1, 10, 0
-        compact, false, 1, 10, 10
-        delete,  true,  1, 10, 10
+        # cleanup.policy, the leader's answer, end of the log
+        compact, 1, 10, 0
+        delete,  1, 10, 10
         # the leader has copied a compacted log, and no longer knows the fork
-        compact, false, 3, 50, 0
+        compact, 3, 50, 0
         """)
-    public void aCompactedLogStartsOver(String policy, boolean rolls, int epoch, long leaderEnd, long end)
-        throws IOException {
+    public void aCompactedLogStartsOver(String policy, int epoch, long leaderEnd, long end) throws IOException {
         stopAt(10, Map.of("cleanup.policy", policy));
-        if (rolls) partition().localLogOrException().roll();
         decide("accepted", "101:ID:0:4");
         diverge(epoch, leaderEnd);
         assertEquals(end, logEnd());
