@@ -108,7 +108,8 @@ private def startOver(end: Long): Unit = observerOldCopy.synchronized {
 
 def keepsOldCopy: Boolean = log.exists(log => ObserverOldCopy.existsIn(log.dir))
 
-def deleteOldCopy(): Unit = log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, observerLogStart))
+def deleteOldCopy(): Unit =
+  log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, log.logStartOffset, observerLogStart))
 
 // endregion
 
@@ -149,7 +150,7 @@ def storeDeletions(): Unit = leaderLogIfLocal.foreach(startForFollower(_, Long.M
 /** The leader's log starts after the end of this one. Only its next answer tells whether it has deleted these records. */
 def skipToLeadersStart(knowsRetention: Boolean)(truncate: => Unit): Unit = observerOldCopy.synchronized {
   log.filter(log => guardsStart(log) && (if (knowsRetention) hasUnexpiredRecords(log) else log.size > 0))
-    .foreach(log => observerOldCopy.keep(log.dir, log.logEndOffset, ObserverOldCopy.NO_LEADER))
+    .foreach(log => observerOldCopy.keep(log.dir, log.logEndOffset, getLeaderEpoch))
   truncate
 }
 

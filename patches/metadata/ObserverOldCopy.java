@@ -18,8 +18,6 @@ import java.util.regex.Pattern;
 public final class ObserverOldCopy {
     /** The numbers are the last two arguments of {@link #keep}, and a random one. */
     private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,18})-(\\d{1,9})-\\d+");
-    /** The leader epoch of an old copy whose records lie below the leader's log, and so cannot be copied again. */
-    public static final int NO_LEADER = 999_999_999;
 
     /** False once the directory is known to have no old copy. */
     private volatile boolean mayExist = true;
@@ -55,9 +53,11 @@ public final class ObserverOldCopy {
     /**
      * Call periodically. Any later leader may have lost records, so only an operator deletes the copy after a change.
      *
-     * @param logStart tells which records the leaders have deleted
+     * @param start where the new log starts
+     * @param deletions tells which records the leaders have deleted
      */
-    public synchronized void deleteIfReplaced(File dir, int leaderEpoch, ObserverLogStart logStart) throws IOException {
+    public synchronized void deleteIfReplaced(File dir, int leaderEpoch, long start, ObserverLogStart deletions)
+        throws IOException {
         if (!mayExist) return;
         boolean found = false;
         String doubtful = null;
@@ -67,12 +67,19 @@ public final class ObserverOldCopy {
             found = true;
             long oldEnd = Long.parseLong(copy.group(1));
             int keptIn = Integer.parseInt(copy.group(2));
-            boolean isReplaced = caughtUpIn == keptIn && caughtUpAt >= oldEnd;
-            if (isReplaced || oldEnd <= logStart.get(dir)) Utils.delete(new File(dir, name));
-            else if (keptIn == NO_LEADER ? caughtUpIn >= 0 : leaderEpoch != keptIn) doubtful = new File(dir, name).getPath();
+            File segments = new File(dir, name);
+            boolean startsLate = start > deletions.get(dir) && start > firstOffset(segments);
+            boolean isReplaced = caughtUpIn == keptIn && caughtUpAt >= oldEnd && !startsLate;
+            if (isReplaced || oldEnd <= deletions.get(dir)) Utils.delete(segments);
+            else if (leaderEpoch != keptIn || startsLate && caughtUpIn >= 0) doubtful = segments.getPath();
         }
         mayExist = found;
         unconfirmed = doubtful;
+    }
+
+    private static long firstOffset(File segments) throws IOException {
+        return Arrays.stream(list(segments)).filter(name -> name.matches("\\d{20}\\.log"))
+            .mapToLong(name -> Long.parseLong(name.substring(0, 20))).min().orElse(Long.MAX_VALUE);
     }
 
     private static String[] list(File dir) throws IOException {

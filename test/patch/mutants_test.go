@@ -87,8 +87,8 @@ var mutants = map[build][]mutant{
 		{
 			hook: "refusal",
 			test: "TruncationTest#aStoppedReplicaDoesNotFetch",
-			from: "if (isStopped(tp))",
-			to:   "if (isStopped(tp) && tp.partition < 0)",
+			from: "if (mustCompare(tp))",
+			to:   "if (mustCompare(tp) && tp.partition < 0)",
 		},
 		{
 			hook: "refusal",
@@ -125,8 +125,8 @@ var mutants = map[build][]mutant{
 		{
 			hook: "lost-start",
 			test: "LostStartTest#aFollowerKeepsWhatItSkipsUntilALeaderHasDeletedIt",
-			from: "log.logEndOffset, ObserverOldCopy.NO_LEADER",
-			to:   "0, ObserverOldCopy.NO_LEADER",
+			from: "log.logEndOffset, getLeaderEpoch",
+			to:   "0, getLeaderEpoch",
 		},
 		{hook: "time-index", test: "LostStartTest#aPaddedTimeIndexGetsTheTimeOfItsSegment"},
 		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerGoesBackToTheStart"},

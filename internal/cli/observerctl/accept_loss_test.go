@@ -297,3 +297,15 @@ func TestAcceptLossNamesWhatTheNextMarkerHasOverruled(t *testing.T) {
 		})
 	}
 }
+
+func TestAcceptLossLetsNoCompactedLogStartOverFromALeaderThatStartsLate(t *testing.T) {
+	for policy, code := range map[string]int{"compact": exit.Refused, "delete": exit.Done} {
+		onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+			c.SetTopicConfig("orders", "cleanup.policy", policy)
+			c.Diverge()
+			c.LoseStart("orders", 1, c.Partition("orders", 0).Leader)
+
+			c.Expect(code, []string{"accept-loss", "--dry-run"})
+		})
+	}
+}

@@ -97,6 +97,8 @@ func (plan *Plan) add(p health.Partition, broker int32) {
 		},
 	}
 
+	compacts := plan.s.RetentionOf(p.Topic, broker).Value.Compacts
+	_, leaderStartsLate := plan.s.States[p.Leader].LostStart[r.PartitionID]
 	switch leader := p.Log(p.Leader); {
 	case !p.HasLeader():
 		r.Problem = "the partition has no leader"
@@ -104,6 +106,8 @@ func (plan *Plan) add(p health.Partition, broker int32) {
 		r.Problem = "the broker needs newer jars"
 	case p.Topic.ID == [16]byte{}:
 		r.Problem = "the topic has no ID, which needs inter.broker.protocol.version 2.8"
+	case compacts && leaderStartsLate:
+		r.Problem = "it would copy the log again, but the leader has also lost its oldest records"
 	case !log.LastEpoch.Known || !leader.LastEpoch.Known:
 		r.Problem = fmt.Sprintf("the logs cannot be compared (%s)", cmp.Or(log.Problem, leader.Problem))
 	}
@@ -114,7 +118,7 @@ func (plan *Plan) add(p health.Partition, broker int32) {
 
 	r.Until = log.End.Value
 	r.From = min(max(log.Common.Value, log.Start.Value), r.Until)
-	r.MayStartOver = r.From < r.Until && plan.s.RetentionOf(p.Topic, broker).Value.Compacts
+	r.MayStartOver = r.From < r.Until && compacts
 	plan.Replicas = append(plan.Replicas, r)
 }
 

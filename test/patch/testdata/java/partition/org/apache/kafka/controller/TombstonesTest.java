@@ -87,6 +87,17 @@ public class TombstonesTest extends PartitionFixture {
     }
 
     @Test
+    public void theOldCopyStaysIfTheNewLogStartsLater() {
+        receive(0, 11, 12);
+        receive(RETENTION_MS + 1, 20, 100);
+        fetcher().truncateFullyAndStartAt(topicPartition(), 5);
+        receive(0, 99, 100);
+
+        partition().deleteOldCopy();
+        assertTrue(oldCopyBytes() > 0 && partition().observerOldCopy().unconfirmed != null);
+    }
+
+    @Test
     public void aMoveToAnotherDirectoryWaitsForTheOldCopy() {
         receive(0, 11, 12);
         receive(RETENTION_MS + 1, 20, 100);
