@@ -108,11 +108,6 @@ public final class ObserverTruncationGuard {
         return fork != NOT_STOPPED;
     }
 
-    /** Whether {@link #mayTruncate} must decide before the first fetch, even if the log has not diverged. */
-    public boolean mustCompare() {
-        return isStopped() || log.isCompacted() && !ObserverReleases.current().electionsOf(log.partition()).isEmpty();
-    }
-
     public long committed() {
         return committed;
     }
@@ -163,11 +158,9 @@ public final class ObserverTruncationGuard {
             }
 
             // Compaction can also hide a fork from the leader. And a cleaner, here or on the broker that this log was
-            // copied from, may have removed older values in favor of records that are given up. An unfinished copy
-            // has those gaps before it has the records.
+            // copied from, may have removed older values in favor of the records that are deleted now.
             boolean mayHideFork = fork() < from && leaderEnd < electedEnd;
-            boolean isUnfinished = log.lastEpoch() >= 0 && elections.stream().anyMatch(e -> log.endOffset() < e.end);
-            if (log.isCompacted() && (mayHideFork || isUnfinished || log.hasRecords(from, committed))) log.empty(from);
+            if (log.isCompacted() && (mayHideFork || log.hasRecords(from, committed))) log.empty(from);
             resume();
         }
         if (from < committed) setCommitted(Math.min(from, log.endOffset()));

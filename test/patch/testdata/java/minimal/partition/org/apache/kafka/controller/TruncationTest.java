@@ -486,18 +486,6 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(end < 0 ? 11 : end, logEnd());
     }
 
-    @ParameterizedTest
-    @CsvSource({"compact, ID/0:3:50, 0", "compact, ID/0:3:11, 11", "compact, ID/0:2:50, 11", "delete, ID/0:3:50, 11"})
-    public void anUnfinishedCompactedCopyStartsOverAfterAnElection(String policy, String entry, long end) {
-        observeTwoEpochs(Map.of("cleanup.policy", policy));
-        decide("elected", entry);
-        follow(5, 102);
-        assertEquals(policy.equals("compact"), fetcher().fetchState(topicPartition()).get().isTruncating());
-        diverge(3, entry.endsWith("50") ? 50 : 11);
-        assertEquals(end, logEnd());
-        assertFalse(isStopped());
-    }
-
     @Test
     public void anElectionResumesAReplicaWhoseCommittedRecordsTheWinnerHas() {
         observeTwoEpochs(Map.of());
