@@ -100,10 +100,16 @@ UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.ma
 
 // region start-over: empties a compacted log, and keeps its old segments until it has been copied again
 val observerOldCopy = new ObserverOldCopy
+private val observerGaps = new ObserverGaps
+
+def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWatermark: Long): Unit =
+  if (records.sizeInBytes > 0 && log.config.compact && hasObserverList && ObserverGaps.existIn(fetchOffset, records))
+    observerGaps.raiseTo(log.dir, highWatermark)
 
 private def startOver(end: Long): Unit = observerOldCopy.synchronized {
   observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch)
   trackTruncation(isFuture = false)(truncateFullyAndStartAt(0, isFuture = false))
+  observerGaps.lowerTo(localLogOrException.dir, 0)
 }
 
 def keepsOldCopy: Boolean = log.exists(log => ObserverOldCopy.existsIn(log.dir))
@@ -192,6 +198,7 @@ if (fetchIsolation == FetchIsolation.LOG_END) startForFollower(localLog, fetchOf
 
 // region lost-start/leader: only what is deleted from now on is this leader's decision
 observerLogStart.onElected(leaderLog.dir, leaderLog.logStartOffset, leaderLog.logEndOffset)
+if (leaderLog.config.compact) observerGaps.lowerTo(leaderLog.dir, leaderLog.logEndOffset) // so are this log's gaps
 // endregion
 
 // region lost-start/delete: DeleteRecords gives those records up, even if it does not move the start of the log
@@ -259,6 +266,8 @@ def invalidatesCopy(): Boolean = {
 (UPSTREAM && log.exists { current =>
   val isCopyValid = truncatedTo.get == Long.MaxValue || !hasObserverList
   val mayMove = isCopyValid && !keepsOldCopy // hard links cannot follow
+  // The copy packs the compacted segments into its active one.
+  if (current.config.compact && hasObserverList) observerGaps.raiseTo(current.dir, current.activeSegment.baseOffset)
   if (mayMove) ObserverCell.copyAll(current.dir, futurePartitionLog.dir)
   mayMove
 })
@@ -457,8 +466,10 @@ try {
 // region release: truncates the diverged records (the "tail") once they are saved and an operator has approved
 def tailOf(stop: ObserverTruncationGuard.Stop): ObserverTruncationGuard.Tail = {
   import ObserverTruncationGuard.Tail
-  // The cleaner never reads the active segment.
-  def mayBeCleaned = log.exists(log => log.config.compact && stop.from < log.activeSegment.baseOffset)
+  // The cleaner never reads the active segment, but that can be a copy of segments that it has read.
+  def mayBeCleaned = log.exists { log =>
+    log.config.compact && (stop.from < log.activeSegment.baseOffset || observerGaps.dependOn(log.dir, stop.from))
+  }
 
   if (savedRecords.isInProgress) Tail.SAVING
   else if (savedRecords.hasFailed) Tail.UNSAVED

@@ -6,6 +6,7 @@ if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWa
   markPartitionsForTruncation(topicPartition, 0)
   return None
 }
+partition.trackGaps(log, fetchOffset, records, partitionData.highWatermark)
 
 // endregion
 

@@ -29,14 +29,10 @@ public final class ObserverTombstones {
     public boolean mayHaveMissed(File dir, long retentionMs, long fetchOffset, MemoryRecords records, long highWatermark,
                                  long nowMs) {
         long next = fetchOffset;
-        boolean hasGap = false;
-        for (RecordBatch batch : records.batches()) {
-            hasGap |= batch.countOrNull() != null && batch.countOrNull() < batch.nextOffset() - next;
-            next = batch.nextOffset();
-        }
+        for (RecordBatch batch : records.batches()) next = batch.nextOffset();
 
         long lastMs = caughtUpMs.get(dir);
-        boolean mayHaveMissed = hasGap && lastMs != 0 && nowMs - lastMs > retentionMs;
+        boolean mayHaveMissed = lastMs != 0 && nowMs - lastMs > retentionMs && ObserverGaps.existIn(fetchOffset, records);
         isCaughtUp = !mayHaveMissed && next >= highWatermark;
         if (isCaughtUp) caughtUpMs.set(dir, nowMs);
         return mayHaveMissed;

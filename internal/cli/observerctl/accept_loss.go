@@ -167,8 +167,10 @@ func (o *acceptLossOptions) printTransactions(env *cmdutil.Env) error {
 	printSentence(env, "These producers could not be fenced, so restart them: %s.", r.Unfenced)
 	printSentence(env, hangingText, hanging)
 	printOverruled(env, r.Overruled)
-	printSentence(env, "A later commit may have published aborted records, which could not be checked: %s.",
-		lo.Compact([]string{r.Unaudited}))
+	if r.Unaudited != "" {
+		fmt.Fprintf(env.Out, "A later commit may have published aborted records, which could not be checked: %s.\n",
+			textutil.Sanitize(r.Unaudited))
+	}
 	return err
 }
 

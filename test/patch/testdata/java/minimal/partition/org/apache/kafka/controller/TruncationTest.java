@@ -486,6 +486,31 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(end < 0 ? 11 : end, logEnd());
     }
 
+    @ParameterizedTest
+    @CsvSource(textBlock = """
+        # the fetched offset, the leader's high watermark, the election, end of the log
+        20, 50, ID/0:4:21,  0
+        20, 50, ID/0:4:60,  0
+        # no gap, a finished copy, and a copy that began after the election
+        11, 50, ID/0:4:60, 12
+        20, 21, ID/0:4:60, 21
+        20, 50, ID/0:3:60, 21
+        """)
+    public void anUnfinishedCopyWithGapsStartsOverAfterAnElection(long offset, long highWatermark, String entry, long end) {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        var records = MemoryRecords.withRecords(offset, Compression.NONE, 4, new SimpleRecord(new byte[1], new byte[1]));
+        var data = new FetchResponseData.PartitionData().setRecords(records).setHighWatermark(highWatermark);
+        fetcher().processPartitionData(topicPartition(), logEnd(), 4, data.setLogStartOffset(0));
+        decide("elected", entry);
+
+        restart(5);
+        assertEquals(offset == 20 && highWatermark == 50, fetcher().fetchState(topicPartition()).get().isTruncating());
+        diverge(4, Long.parseLong(entry.substring("ID/0:4:".length())));
+
+        assertEquals(end, logEnd());
+        assertFalse(partition().truncationGuard().mustCompare() && end == 0);
+    }
+
     @Test
     public void anElectionResumesAReplicaWhoseCommittedRecordsTheWinnerHas() {
         observeTwoEpochs(Map.of());

@@ -1,0 +1,37 @@
+// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
+package org.apache.kafka.metadata.observer;
+
+import org.apache.kafka.common.record.internal.MemoryRecords;
+import org.apache.kafka.common.record.internal.RecordBatch;
+
+import java.io.File;
+
+/**
+ * Tracks the gaps that a compacted log has copied. A cleaner has made each of them in favor of a later record, which may
+ * lie anywhere below the high watermark of that time. If that record is given up, the gap hides the key's only value.
+ */
+public final class ObserverGaps {
+    private final ObserverCell end = new ObserverCell("observer-gaps");
+
+    public static boolean existIn(long fetchOffset, MemoryRecords records) {
+        long next = fetchOffset;
+        for (RecordBatch batch : records.batches()) {
+            if (batch.countOrNull() != null && batch.countOrNull() < batch.nextOffset() - next) return true;
+            next = batch.nextOffset();
+        }
+        return false;
+    }
+
+    /** Whether records at or after this offset may be the reason for a gap. */
+    public boolean dependOn(File dir, long offset) {
+        return offset < end.get(dir);
+    }
+
+    public synchronized void raiseTo(File dir, long offset) {
+        if (offset > end.get(dir)) end.set(dir, offset);
+    }
+
+    public synchronized void lowerTo(File dir, long offset) {
+        if (offset < end.get(dir)) end.set(dir, offset);
+    }
+}
