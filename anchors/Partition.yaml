@@ -57,6 +57,8 @@ anchors:
 - hunk: move-restart/declare
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
+- hunk: release/move
+  before: "if (log.exists(_.logEndOffset == futurePartitionLog.logEndOffset))"
 - hunk: lag
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

@@ -22,6 +22,8 @@ anchors:
   before: "override def doWork("
 - hunk: lineage-fetch
   after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
+- hunk: release/gaps
+  before: "// Append the leader's messages to the log"
 - hunk: truncation-guard
   before: "override def doWork("
   older: [{releases: "<4.1", from: .orElse, to: .getOrElse}]

@@ -100,16 +100,10 @@ UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.ma
 
 // region start-over: empties a compacted log, and keeps its old segments until it has been copied again
 val observerOldCopy = new ObserverOldCopy
-private val observerGaps = new ObserverGaps
 
-def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWatermark: Long): Unit =
-  if (records.sizeInBytes > 0 && log.config.compact && hasObserverList && ObserverGaps.existIn(fetchOffset, records))
-    observerGaps.raiseTo(log.dir, highWatermark)
-
-private def startOver(end: Long): Unit = observerOldCopy.synchronized {
-  observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch)
+private def startOver(end: Long, comparesKeys: Boolean): Unit = observerOldCopy.synchronized {
+  observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch, comparesKeys)
   trackTruncation(isFuture = false)(truncateFullyAndStartAt(0, isFuture = false))
-  observerGaps.lowerTo(localLogOrException.dir, 0)
 }
 
 def keepsOldCopy: Boolean = log.exists(log => ObserverOldCopy.existsIn(log.dir))
@@ -128,7 +122,7 @@ def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWater
     log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds())
   if (mayHaveMissed) {
     warn("This observer was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
-    startOver(fetchOffset)
+    startOver(fetchOffset, comparesKeys = false)
     observerTombstones.onEmptied(log.dir)
   }
   mayHaveMissed
@@ -156,7 +150,7 @@ def storeDeletions(): Unit = leaderLogIfLocal.foreach(startForFollower(_, Long.M
 /** The leader's log starts after the end of this one. Only its next answer tells whether it has deleted these records. */
 def skipToLeadersStart(knowsRetention: Boolean)(truncate: => Unit): Unit = observerOldCopy.synchronized {
   log.filter(log => guardsStart(log) && (if (knowsRetention) hasUnexpiredRecords(log) else log.size > 0))
-    .foreach(log => observerOldCopy.keep(log.dir, log.logEndOffset, getLeaderEpoch))
+    .foreach(log => observerOldCopy.keep(log.dir, log.logEndOffset, getLeaderEpoch, false))
   truncate
 }
 
@@ -198,7 +192,6 @@ if (fetchIsolation == FetchIsolation.LOG_END) startForFollower(localLog, fetchOf
 
 // region lost-start/leader: only what is deleted from now on is this leader's decision
 observerLogStart.onElected(leaderLog.dir, leaderLog.logStartOffset, leaderLog.logEndOffset)
-if (leaderLog.config.compact) observerGaps.lowerTo(leaderLog.dir, leaderLog.logEndOffset) // so are this log's gaps
 // endregion
 
 // region lost-start/delete: DeleteRecords gives those records up, even if it does not move the start of the log
@@ -266,8 +259,6 @@ def invalidatesCopy(): Boolean = {
 (UPSTREAM && log.exists { current =>
   val isCopyValid = truncatedTo.get == Long.MaxValue || !hasObserverList
   val mayMove = isCopyValid && !keepsOldCopy // hard links cannot follow
-  // The copy packs the compacted segments into its active one.
-  if (current.config.compact && hasObserverList) observerGaps.raiseTo(current.dir, current.activeSegment.baseOffset)
   if (mayMove) ObserverCell.copyAll(current.dir, futurePartitionLog.dir)
   mayMove
 })
@@ -463,7 +454,17 @@ try {
 }
 // endregion
 
+// region release/move: the copy in another log directory packs the compacted segments into its active one
+log.filter(_.config.compact && hasObserverList).foreach(log => observerGaps.raiseTo(log.dir, log.activeSegment.baseOffset))
+// endregion
+
 // region release: truncates the diverged records (the "tail") once they are saved and an operator has approved
+private val observerGaps = new ObserverGaps
+
+def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWatermark: Long): Unit =
+  if (records.sizeInBytes > 0 && log.config.compact && hasObserverList && ObserverTombstones.hasGap(fetchOffset, records))
+    observerGaps.raiseTo(log.dir, highWatermark)
+
 def tailOf(stop: ObserverTruncationGuard.Stop): ObserverTruncationGuard.Tail = {
   import ObserverTruncationGuard.Tail
   // The cleaner never reads the active segment, but that can be a copy of segments that it has read.

@@ -6,7 +6,6 @@ if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWa
   markPartitionsForTruncation(topicPartition, 0)
   return None
 }
-partition.trackGaps(log, fetchOffset, records, partitionData.highWatermark)
 
 // endregion
 
@@ -61,6 +60,10 @@ private var lastResponse: collection.Map[TopicPartition, FetchData] = Map.empty
 override protected def beforeProcessing(response: collection.Map[TopicPartition, FetchData]): Unit =
   lastResponse = response
 
+// endregion
+
+// region release/gaps: a truncation cannot bring back what a cleaner has removed before this log was copied
+partition.trackGaps(log, fetchOffset, records, partitionData.highWatermark)
 // endregion
 
 // region lineage-fetch: remember which lineage of leaders has supplied the records; see ObserverLineage

@@ -46,7 +46,7 @@ def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = to
       if (logDirFailureChannel.hasOfflineLogDir(log.get.parentDir))
         throw new KafkaStorageException(s"Cannot end the move of $tp; repair ${log.get.parentDir}, or remove it from log.dirs")
       // Either log can have lost records, so the copy is set aside and reported.
-      scala.util.Try(new ObserverOldCopy().keep(copy.get.dir, 0, 0)) // a full disk must not stop the broker
+      scala.util.Try(new ObserverOldCopy().keep(copy.get.dir, 0, 0, false)) // a full disk must not stop the broker
       logManager.asyncDelete(tp, true, true, true)
     }
   }
@@ -65,7 +65,7 @@ private def setAsideDirs: Iterable[File] = config.logDirs.asScala.map(new File(_
 
 /** Kafka loads such a directory at startup, and deletes the segments below the start of the partition's present log. */
 private def protectSetAside(): Unit = setAsideDirs.filter(new File(_, "observer-refusal").exists).foreach { dir =>
-  scala.util.Try(if (!dir.list.exists(_.startsWith("observer-old-copy-0-0-"))) new ObserverOldCopy().keep(dir, 0, 0))
+  scala.util.Try(if (!dir.list.exists(_.startsWith("observer-old-copy-0-0-"))) new ObserverOldCopy().keep(dir, 0, 0, false))
 }
 
 /** The values of observer.state.old-copy.TOPIC-PARTITION: directories with records that the leader may lack. */

@@ -1,9 +1,6 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
-import org.apache.kafka.common.record.internal.MemoryRecords;
-import org.apache.kafka.common.record.internal.RecordBatch;
-
 import java.io.File;
 
 /**
@@ -13,15 +10,6 @@ import java.io.File;
 public final class ObserverGaps {
     private final ObserverCell end = new ObserverCell("observer-gaps");
 
-    public static boolean existIn(long fetchOffset, MemoryRecords records) {
-        long next = fetchOffset;
-        for (RecordBatch batch : records.batches()) {
-            if (batch.countOrNull() != null && batch.countOrNull() < batch.nextOffset() - next) return true;
-            next = batch.nextOffset();
-        }
-        return false;
-    }
-
     /** Whether records at or after this offset may be the reason for a gap. */
     public boolean dependOn(File dir, long offset) {
         return offset < end.get(dir);
@@ -29,9 +17,5 @@ public final class ObserverGaps {
 
     public synchronized void raiseTo(File dir, long offset) {
         if (offset > end.get(dir)) end.set(dir, offset);
-    }
-
-    public synchronized void lowerTo(File dir, long offset) {
-        if (offset < end.get(dir)) end.set(dir, offset);
     }
 }

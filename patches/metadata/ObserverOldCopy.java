@@ -16,14 +16,16 @@ import java.util.regex.Pattern;
  * The leader may have lost them, or can lose them meanwhile. They are hard links in a subdirectory, which Kafka ignores.
  */
 public final class ObserverOldCopy {
-    /** The numbers are the last two arguments of {@link #keep}, and a random one. */
-    private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,18})-(\\d{1,9})-\\d+");
+    /** The name has the arguments of {@link #keep}, and a random number. */
+    private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,18})-(\\d{1,9})-(keys-)?\\d+");
 
     /** False once the directory is known to have no old copy. */
     private volatile boolean mayExist = true;
     /** The first leader epoch in which the new log has caught up, and its latest end at such a moment. */
-    private int caughtUpIn = -1;
-    private long caughtUpAt;
+    private volatile int caughtUpIn = -1;
+    private volatile long caughtUpAt;
+    /** A comparison that has found keys missing is repeated after this time. */
+    private long nextComparisonNs = System.nanoTime();
     /** The path of an old copy whose records the present leader may lack, or null. */
     public volatile String unconfirmed;
 
@@ -31,11 +33,16 @@ public final class ObserverOldCopy {
         return Arrays.stream(list(dir)).anyMatch(name -> NAME.matcher(name).matches());
     }
 
-    /** Call before emptying the log. The leader of the given epoch has all records that are valid, up to "end". */
-    public synchronized void keep(File dir, long end, int leaderEpoch) throws IOException {
+    /**
+     * Call before emptying the log. The leader of the given epoch should have all records that are valid, up to "end".
+     *
+     * @param comparesKeys whether the new log must also turn out to have the keys of those records
+     */
+    public synchronized void keep(File dir, long end, int leaderEpoch, boolean comparesKeys) throws IOException {
         mayExist = true;
         caughtUpIn = -1;
-        Path copy = Files.createTempDirectory(dir.toPath(), "observer-old-copy-" + end + "-" + leaderEpoch + "-");
+        String prefix = "observer-old-copy-" + end + "-" + leaderEpoch + (comparesKeys ? "-keys-" : "-");
+        Path copy = Files.createTempDirectory(dir.toPath(), prefix);
         for (String segment : list(dir)) {
             if (segment.endsWith(".log")) Files.createLink(copy.resolve(segment), dir.toPath().resolve(segment));
         }
@@ -56,25 +63,41 @@ public final class ObserverOldCopy {
      * @param start where the new log starts
      * @param deletions tells which records the leaders have deleted
      */
-    public synchronized void deleteIfReplaced(File dir, int leaderEpoch, long start, ObserverLogStart deletions)
-        throws IOException {
+    public void deleteIfReplaced(File dir, int leaderEpoch, long start, ObserverLogStart deletions) throws IOException {
         if (!mayExist) return;
-        boolean found = false;
+        String[] names;
+        synchronized (this) { // the fetcher needs this lock, so the copies are read and deleted without it
+            names = list(dir);
+            mayExist = Arrays.stream(names).anyMatch(name -> NAME.matcher(name).matches());
+        }
+
         String doubtful = null;
-        for (String name : list(dir)) {
+        for (String name : names) {
             Matcher copy = NAME.matcher(name);
             if (!copy.matches()) continue;
-            found = true;
             long oldEnd = Long.parseLong(copy.group(1));
             int keptIn = Integer.parseInt(copy.group(2));
             File segments = new File(dir, name);
-            boolean startsLate = start > deletions.get(dir) && start > firstOffset(segments);
-            boolean isReplaced = caughtUpIn == keptIn && caughtUpAt >= oldEnd && !startsLate;
-            if (isReplaced || oldEnd <= deletions.get(dir)) Utils.delete(segments);
-            else if (leaderEpoch != keptIn || startsLate && caughtUpIn >= 0) doubtful = segments.getPath();
+            boolean hasCaughtUp = caughtUpIn == keptIn && caughtUpAt >= oldEnd;
+            boolean lacksRecords = start > deletions.get(dir) && start > firstOffset(segments) ||
+                hasCaughtUp && copy.group(3) != null && lacksKeys(segments, start, oldEnd, dir);
+            if (hasCaughtUp && !lacksRecords || oldEnd <= deletions.get(dir)) Utils.delete(segments);
+            else if (leaderEpoch != keptIn || lacksRecords && caughtUpIn >= 0) doubtful = segments.getPath();
         }
-        mayExist = found;
         unconfirmed = doubtful;
+    }
+
+    /** Spends at most 1% of the time on repeated comparisons. A log that cannot be read counts as lacking keys. */
+    private boolean lacksKeys(File segments, long start, long oldEnd, File dir) {
+        long startNs = System.nanoTime();
+        if (startNs - nextComparisonNs < 0) return true;
+        try {
+            if (!ObserverKeys.areMissing(segments, start, oldEnd, dir)) return false;
+        } catch (IOException | RuntimeException e) {
+            ObserverIds.LOG.warn("Cannot compare {} with the present log: {}", segments, e.toString());
+        }
+        nextComparisonNs = startNs + 100 * (System.nanoTime() - startNs);
+        return true;
     }
 
     private static long firstOffset(File segments) throws IOException {

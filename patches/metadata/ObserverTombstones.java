@@ -32,10 +32,19 @@ public final class ObserverTombstones {
         for (RecordBatch batch : records.batches()) next = batch.nextOffset();
 
         long lastMs = caughtUpMs.get(dir);
-        boolean mayHaveMissed = lastMs != 0 && nowMs - lastMs > retentionMs && ObserverGaps.existIn(fetchOffset, records);
+        boolean mayHaveMissed = lastMs != 0 && nowMs - lastMs > retentionMs && hasGap(fetchOffset, records);
         isCaughtUp = !mayHaveMissed && next >= highWatermark;
         if (isCaughtUp) caughtUpMs.set(dir, nowMs);
         return mayHaveMissed;
+    }
+
+    public static boolean hasGap(long fetchOffset, MemoryRecords records) {
+        long next = fetchOffset;
+        for (RecordBatch batch : records.batches()) {
+            if (batch.countOrNull() != null && batch.countOrNull() < batch.nextOffset() - next) return true;
+            next = batch.nextOffset();
+        }
+        return false;
     }
 
     /**

@@ -87,8 +87,8 @@ var mutants = map[build][]mutant{
 		{
 			hook: "refusal",
 			test: "TruncationTest#aStoppedReplicaDoesNotFetch",
-			from: "if (mustCompare(tp))",
-			to:   "if (mustCompare(tp) && tp.partition < 0)",
+			from: "if (isStopped(tp))",
+			to:   "if (isStopped(tp) && tp.partition < 0)",
 		},
 		{
 			hook: "refusal",

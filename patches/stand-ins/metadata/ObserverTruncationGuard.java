@@ -40,8 +40,6 @@ public final class ObserverTruncationGuard {
         /** Whether there is a record in [from, until). */
         boolean hasRecords(long from, long until);
         boolean isCompacted();
-        /** Whether the log has copied gaps, but not yet the records that explain them. It is then not in the ISR. */
-        boolean isUnfinishedCopy();
         boolean allowsUncleanElections();
         /** Starts over; see {@link ObserverOldCopy#keep}. */
         void empty(long end);
@@ -110,11 +108,6 @@ public final class ObserverTruncationGuard {
         return fork != NOT_STOPPED;
     }
 
-    /** Whether {@link #mayTruncate} must decide before the first fetch, even if the log has not diverged. */
-    public boolean mustCompare() {
-        return isStopped() || log.isUnfinishedCopy();
-    }
-
     public long committed() {
         return committed;
     }
@@ -167,8 +160,8 @@ public final class ObserverTruncationGuard {
             // Compaction can also hide a fork from the leader. And a cleaner, here or on the broker that this log was
             // copied from, may have removed older values in favor of the records that are given up.
             boolean mayHideFork = fork() < from && leaderEnd < electedEnd;
-            boolean mayLackKeys = !elections.isEmpty() && log.lastEpoch() >= 0 && log.isUnfinishedCopy();
-            if (log.isCompacted() && (mayHideFork || mayLackKeys || log.hasRecords(from, committed))) log.empty(from);
+            if (log.isCompacted() && (mayHideFork || log.hasRecords(from, committed)))
+                log.empty(isHarmless ? Math.min(from, fork()) : committed);
             resume();
         }
         if (from < committed) setCommitted(Math.min(from, log.endOffset()));

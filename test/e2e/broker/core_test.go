@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -188,9 +189,15 @@ func testCompactedEpoch(f framework.Fixture, observer int32) {
 	f.Reassign(topic, 1, observer) // the new replica on broker 1 never sees the epoch of offset 1
 
 	f.Restart(observer)
-	f.AwaitLogLine(observer, "Truncating partition compacted-0 with TruncationState(offset=1,")
+	truncatedTo := map[versions.Profile]int{versions.Full: 1, versions.Minimal: 0}[f.Profile(observer)] // starts over
+	f.AwaitLogLine(observer, fmt.Sprintf("Truncating partition compacted-0 with TruncationState(offset=%d,", truncatedTo))
 	f.AwaitReplicated(observer, topic, slices.Max(slices.Collect(maps.Keys(f.Replica(f, 1, topic)))))
 	f.AwaitGauges(observer, framework.Gauges{"ObserverDivergedCount": 0})
+	f.Await("the observer keeps no old copy", func(t *assert.CollectT) {
+		copies, err := filepath.Glob(filepath.Join(f.ReplicaDir(t, observer, topic), "observer-old-copy-*"))
+		require.NoError(t, err)
+		require.Empty(t, copies)
+	})
 }
 
 // testSave makes the leader lose records. The observer must stop fetching, and save the lost records to files.

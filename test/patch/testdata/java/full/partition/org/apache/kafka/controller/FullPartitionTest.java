@@ -30,6 +30,8 @@ import org.apache.kafka.common.replica.ClientMetadata.DefaultClientMetadata;
 import org.apache.kafka.common.requests.FetchRequest;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.observer.ObserverConfig;
+import org.apache.kafka.metadata.observer.ObserverTruncationGuard;
+import org.apache.kafka.metadata.observer.ObserverTruncationGuard.Tail;
 import org.apache.kafka.server.storage.log.FetchIsolation;
 import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogReadInfo;
@@ -43,6 +45,7 @@ import scala.Option;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -383,6 +386,19 @@ public class FullPartitionTest extends FullPartitionFixture {
 
         fetchDiverging(new EpochEndOffset().setLeaderEpoch(1).setEndOffset(10));
         assertEquals(10, partition().truncationGuard().stop().from);
+    }
+
+    @Test
+    public void theActiveSegmentOfACopyMayHaveBeenCompacted() {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        ObserverTruncationGuard.Stop atTheStart = mock();
+        assertNotEquals(Tail.COMPACTED, partition().tailOf(atTheStart));
+
+        var records = MemoryRecords.withRecords(20L, Compression.NONE, 4, new SimpleRecord(new byte[1], new byte[1]));
+        var data = new FetchResponseData.PartitionData().setRecords(records).setHighWatermark(21);
+        fetcher().processPartitionData(topicPartition(), logEnd(), 4, data.setLogStartOffset(0));
+
+        assertEquals(Tail.COMPACTED, partition().tailOf(atTheStart));
     }
 
     private void fetchDiverging(EpochEndOffset endOfFirstEpoch) {

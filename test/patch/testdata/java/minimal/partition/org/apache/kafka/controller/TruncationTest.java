@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -302,7 +303,7 @@ public class TruncationTest extends PartitionFixture {
     @Test
     public void aMoveThatWaitsForAnOldCopyBacksOff() throws IOException {
         observeTwoEpochs(Map.of());
-        new ObserverOldCopy().keep(partition().localLogOrException().dir(), 5, 1);
+        new ObserverOldCopy().keep(partition().localLogOrException().dir(), 5, 1, false);
         startMove();
         assertTrue(answerMove().isDelayed());
     }
@@ -486,29 +487,32 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(end < 0 ? 11 : end, logEnd());
     }
 
+    /** The old log has the first keys from offset 11 on. "-a" is a tombstone. The leader lacks its epoch. */
     @ParameterizedTest
-    @CsvSource(textBlock = """
-        # the fetched offset, the leader's high watermark, the election, end of the log
-        20, 50, ID/0:4:21,  0
-        20, 50, ID/0:4:60,  0
-        # no gap, a finished copy, and a copy that began after the election
-        11, 50, ID/0:4:60, 12
-        20, 21, ID/0:4:60, 21
-        20, 50, ID/0:3:60, 21
-        """)
-    public void anUnfinishedCopyWithGapsStartsOverAfterAnElection(long offset, long highWatermark, String entry, long end) {
+    @CsvSource({"a b, b a, false", "a b, b c, true", "a b -a, b, false", "a b, -a b, false", "a -a a, b, true"})
+    public void theOldCopyStaysIfTheNewLogLacksAKey(String before, String now, boolean stays) throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
-        var records = MemoryRecords.withRecords(offset, Compression.NONE, 4, new SimpleRecord(new byte[1], new byte[1]));
-        var data = new FetchResponseData.PartitionData().setRecords(records).setHighWatermark(highWatermark);
-        fetcher().processPartitionData(topicPartition(), logEnd(), 4, data.setLogStartOffset(0));
-        decide("elected", entry);
+        receiveKeys(11, before);
+        follow(6, 102);
+        leadersFirstOffset = 30;
+        diverge(3, 30);
+        assertEquals(0, logEnd());
 
-        restart(5);
-        assertEquals(offset == 20 && highWatermark == 50, fetcher().fetchState(topicPartition()).get().isTruncating());
-        diverge(4, Long.parseLong(entry.substring("ID/0:4:".length())));
+        receiveKeys(30, now);
+        partition().deleteOldCopy();
 
-        assertEquals(end, logEnd());
-        assertFalse(partition().truncationGuard().mustCompare() && end == 0);
+        assertEquals(stays, oldCopyBytes() > 0);
+        assertEquals(stays, partition().observerOldCopy().unconfirmed != null);
+    }
+
+    private void receiveKeys(long offset, String keys) {
+        var records = Arrays.stream(keys.split(" "))
+            .map(key -> new SimpleRecord(key.replace("-", "").getBytes(), key.startsWith("-") ? null : new byte[1]))
+            .toArray(SimpleRecord[]::new);
+        int epoch = partition().getLeaderEpoch();
+        var data = new FetchResponseData.PartitionData().setHighWatermark(offset + records.length).setLogStartOffset(0)
+            .setRecords(MemoryRecords.withRecords(offset, Compression.NONE, epoch, records));
+        fetcher().processPartitionData(topicPartition(), logEnd(), epoch, data);
     }
 
     @Test
@@ -550,7 +554,7 @@ public class TruncationTest extends PartitionFixture {
     public void aReassignmentSetsAStoppedReplicaAside(boolean stops, boolean topicRemains, boolean isKept) throws IOException {
         observeTwoEpochs(Map.of());
         var log = partition().localLogOrException();
-        if (isKept) new ObserverOldCopy().keep(log.dir(), 5, 1);
+        if (isKept) new ObserverOldCopy().keep(log.dir(), 5, 1, false);
         if (stops) diverge(1, 10);
         String directory = removeReplica(topicRemains);
         assertTrue(directory.endsWith(isKept ? "-stray" : "-delete"), directory);

@@ -1,3 +1,0 @@
-file: metadata/src/main/java/org/apache/kafka/metadata/observer/ObserverGaps.java
-new: true
-older: [{releases: "<4.3", from: record.internal., to: record.}]
