@@ -108,8 +108,9 @@ private def startOver(end: Long, comparesKeys: Boolean): Unit = observerOldCopy.
 
 def keepsOldCopy: Boolean = log.exists(log => ObserverOldCopy.existsIn(log.dir))
 
-def deleteOldCopy(): Unit =
-  log.foreach(log => observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, log.logStartOffset, observerLogStart))
+def deleteOldCopy(): Unit = log.foreach { log =>
+  observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, log.logStartOffset, log.highWatermark, observerLogStart)
+}
 
 // endregion
 

@@ -63,7 +63,8 @@ public final class ObserverOldCopy {
      * @param start where the new log starts
      * @param deletions tells which records the leaders have deleted
      */
-    public void deleteIfReplaced(File dir, int leaderEpoch, long start, ObserverLogStart deletions) throws IOException {
+    public void deleteIfReplaced(File dir, int leaderEpoch, long start, long highWatermark, ObserverLogStart deletions)
+        throws IOException {
         if (!mayExist) return;
         String[] names;
         synchronized (this) { // the fetcher needs this lock, so the copies are read and deleted without it
@@ -80,7 +81,7 @@ public final class ObserverOldCopy {
             File segments = new File(dir, name);
             boolean hasCaughtUp = caughtUpIn == keptIn && caughtUpAt >= oldEnd;
             boolean lacksRecords = start > deletions.get(dir) && start > firstOffset(segments) ||
-                hasCaughtUp && copy.group(3) != null && lacksKeys(segments, start, oldEnd, dir);
+                hasCaughtUp && copy.group(3) != null && lacksKeys(segments, start, oldEnd, dir, highWatermark);
             if (hasCaughtUp && !lacksRecords || oldEnd <= deletions.get(dir)) Utils.delete(segments);
             else if (leaderEpoch != keptIn || lacksRecords && caughtUpIn >= 0) doubtful = segments.getPath();
         }
@@ -88,11 +89,11 @@ public final class ObserverOldCopy {
     }
 
     /** Spends at most 1% of the time on repeated comparisons. A log that cannot be read counts as lacking keys. */
-    private boolean lacksKeys(File segments, long start, long oldEnd, File dir) {
+    private boolean lacksKeys(File segments, long start, long oldEnd, File dir, long highWatermark) {
         long startNs = System.nanoTime();
         if (startNs - nextComparisonNs < 0) return true;
         try {
-            if (!ObserverKeys.areMissing(segments, start, oldEnd, dir)) return false;
+            if (!ObserverKeys.areMissing(segments, start, oldEnd, dir, highWatermark)) return false;
         } catch (IOException | RuntimeException e) {
             ObserverIds.LOG.warn("Cannot compare {} with the present log: {}", segments, e.toString());
         }

@@ -6,11 +6,12 @@
  */
 package org.apache.kafka.controller;
 
+import java.io.File;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.Arrays;
+import java.nio.file.StandardOpenOption;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -29,6 +30,8 @@ import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.message.OffsetForLeaderEpochRequestData.OffsetForLeaderPartition;
 import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
 import org.apache.kafka.common.metadata.PartitionRecord;
+import org.apache.kafka.common.record.ControlRecordType;
+import org.apache.kafka.common.record.EndTransactionMarker;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.image.TopicsImage;
@@ -487,18 +490,36 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(end < 0 ? 11 : end, logEnd());
     }
 
-    /** The old log has the first keys from offset 11 on. "-a" is a tombstone. The leader lacks its epoch. */
+    /** The old log has its keys from offset 11 on. "-a" is a tombstone, and "a?" and "a!" are aborted and committed. */
     @ParameterizedTest
-    @CsvSource({"a b, b a, false", "a b, b c, true", "a b -a, b, false", "a b, -a b, false", "a -a a, b, true"})
-    public void theOldCopyStaysIfTheNewLogLacksAKey(String before, String now, boolean stays) throws IOException {
+    @CsvSource(textBlock = """
+        # the old keys, the offset of the new ones, the new keys, the old copy stays
+        a b,    30, b a,  false
+        a b,    30, b c,  true
+        a b -a, 30, b,    false
+        a b,    30, -a b, false
+        a -a a, 30, b,    true
+        # the new log has only an older value
+        a a,    11, a,    true
+        a -a,   11, a,    true
+        a,      30, a?,   true
+        a,      30, a!,   false
+        a? b,   30, b,    false
+        a! b,   30, b,    true
+        """)
+    public void theOldCopyStaysIfTheNewLogLacksAKey(String before, long offset, String now, boolean stays) throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
         receiveKeys(11, before);
+        var lastSegment = partition().localLogOrException().activeSegment().log().file().toPath().getFileName();
         follow(6, 102);
         leadersFirstOffset = 30;
         diverge(3, 30);
         assertEquals(0, logEnd());
+        var oldCopy = partition().localLogOrException().dir().listFiles(File::isDirectory)[0].toPath();
+        Files.write(oldCopy.resolve(lastSegment), new byte[100], StandardOpenOption.APPEND); // as with preallocate=true
 
-        receiveKeys(30, now);
+        receiveKeys(offset, now);
+        receiveKeys(50, "z");
         partition().deleteOldCopy();
 
         assertEquals(stays, oldCopyBytes() > 0);
@@ -506,13 +527,23 @@ public class TruncationTest extends PartitionFixture {
     }
 
     private void receiveKeys(long offset, String keys) {
-        var records = Arrays.stream(keys.split(" "))
-            .map(key -> new SimpleRecord(key.replace("-", "").getBytes(), key.startsWith("-") ? null : new byte[1]))
-            .toArray(SimpleRecord[]::new);
         int epoch = partition().getLeaderEpoch();
-        var data = new FetchResponseData.PartitionData().setHighWatermark(offset + records.length).setLogStartOffset(0)
-            .setRecords(MemoryRecords.withRecords(offset, Compression.NONE, epoch, records));
-        fetcher().processPartitionData(topicPartition(), logEnd(), epoch, data);
+        for (String key : keys.split(" ")) {
+            var record = new SimpleRecord(key.replaceAll("\\W", "").getBytes(), key.startsWith("-") ? null : new byte[1]);
+            if (key.matches(".*\\w")) {
+                receive(MemoryRecords.withRecords(offset++, Compression.NONE, epoch, record));
+                continue;
+            }
+            var marker = new EndTransactionMarker(key.endsWith("!") ? ControlRecordType.COMMIT : ControlRecordType.ABORT, 0);
+            receive(MemoryRecords.withTransactionalRecords(offset++, Compression.NONE, 7, (short) 0, 0, epoch, record));
+            receive(MemoryRecords.withEndTransactionMarker(offset++, 0, epoch, 7, (short) 0, marker));
+        }
+    }
+
+    private void receive(MemoryRecords records) {
+        var data = new FetchResponseData.PartitionData().setRecords(records).setLogStartOffset(0)
+            .setHighWatermark(records.firstBatch().nextOffset());
+        fetcher().processPartitionData(topicPartition(), logEnd(), partition().getLeaderEpoch(), data);
     }
 
     @Test
