@@ -17,6 +17,9 @@ anchors:
 - hunk: start-over
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="
+- hunk: gaps
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
 - hunk: tombstones
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

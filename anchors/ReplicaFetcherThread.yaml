@@ -6,6 +6,8 @@ import:
 anchors:
 - hunk: tombstones
   before: "// Append the leader's messages to the log"
+- hunk: gaps
+  before: "// Append the leader's messages to the log"
 - hunk: start-over
   after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
 - hunk: lost-start
@@ -22,8 +24,6 @@ anchors:
   before: "override def doWork("
 - hunk: lineage-fetch
   after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
-- hunk: release/gaps
-  before: "// Append the leader's messages to the log"
 - hunk: truncation-guard
   before: "override def doWork("
   older: [{releases: "<4.1", from: .orElse, to: .getOrElse}]

@@ -114,6 +114,15 @@ def deleteOldCopy(): Unit = log.foreach { log =>
 
 // endregion
 
+// region gaps: a copy of a compacted log depends on the later records for which a cleaner has made its gaps
+private val observerGaps = new ObserverGaps
+
+def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWatermark: Long, epoch: => Int): Unit =
+  if (records.sizeInBytes > 0 && log.config.compact && hasObserverList && ObserverTombstones.hasGap(fetchOffset, records))
+    observerGaps.raiseTo(log.dir, highWatermark, epoch)
+
+// endregion
+
 // region tombstones: an observer copies a compacted log again if deleted keys could otherwise return
 private val observerTombstones = new ObserverTombstones
 
@@ -456,21 +465,16 @@ try {
 // endregion
 
 // region release/move: the copy in another log directory packs the compacted segments into its active one
-log.filter(_.config.compact && hasObserverList).foreach(log => observerGaps.raiseTo(log.dir, log.activeSegment.baseOffset))
+log.filter(_.config.compact && hasObserverList)
+  .foreach(log => observerGaps.raiseTo(log.dir, log.activeSegment.baseOffset, getLeaderEpoch))
 // endregion
 
 // region release: truncates the diverged records (the "tail") once they are saved and an operator has approved
-private val observerGaps = new ObserverGaps
-
-def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWatermark: Long): Unit =
-  if (records.sizeInBytes > 0 && log.config.compact && hasObserverList && ObserverTombstones.hasGap(fetchOffset, records))
-    observerGaps.raiseTo(log.dir, highWatermark)
-
 def tailOf(stop: ObserverTruncationGuard.Stop): ObserverTruncationGuard.Tail = {
   import ObserverTruncationGuard.Tail
   // The cleaner never reads the active segment, but that can be a copy of segments that it has read.
   def mayBeCleaned = log.exists { log =>
-    log.config.compact && (stop.from < log.activeSegment.baseOffset || observerGaps.dependOn(log.dir, stop.from))
+    log.config.compact && (stop.from < log.activeSegment.baseOffset || stop.from < observerGaps.end(log.dir))
   }
 
   if (savedRecords.isInProgress) Tail.SAVING

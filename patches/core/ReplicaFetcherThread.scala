@@ -9,6 +9,11 @@ if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWa
 
 // endregion
 
+// region gaps: the partition may already be in a later leader epoch than this response
+partition.trackGaps(log, fetchOffset, records, partitionData.highWatermark,
+  fetchState(topicPartition).fold(-1)(_.currentLeaderEpoch))
+// endregion
+
 // region lost-start: if this replica is elected, it passes on what its leader has deleted
 partition.onLeadersStart(log, partitionData.logStartOffset)
 // endregion
@@ -60,10 +65,6 @@ private var lastResponse: collection.Map[TopicPartition, FetchData] = Map.empty
 override protected def beforeProcessing(response: collection.Map[TopicPartition, FetchData]): Unit =
   lastResponse = response
 
-// endregion
-
-// region release/gaps: a truncation cannot bring back what a cleaner has removed before this log was copied
-partition.trackGaps(log, fetchOffset, records, partitionData.highWatermark)
 // endregion
 
 // region lineage-fetch: remember which lineage of leaders has supplied the records; see ObserverLineage

@@ -176,6 +176,9 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		if l != nil && l.lostStart != nil && p.Leader == b.id {
 			add(fmt.Sprintf("lost-start.%s-%d", p.topic.name, p.index), fmt.Sprint(*l.lostStart))
 		}
+		if l != nil && isMinimal && l.end < l.gapsEnd {
+			add(fmt.Sprintf("unfinished.%s-%d", p.topic.name, p.index), fmt.Sprint(l.gapsEnd))
+		}
 		if name := fmt.Sprintf("%s-%d", p.topic.name, p.index); b.oldCopies[name] != "" {
 			add("old-copy."+name, b.oldCopies[name])
 		}

@@ -227,6 +227,12 @@ func (c *Cluster) LoseStart(topic string, offset int64, broker int32) {
 	}
 }
 
+// CopyGaps makes a broker's copy of partition 0 depend on the records up to an offset, as one of a compacted log does.
+func (c *Cluster) CopyGaps(topic string, end int64, broker int32) {
+	defer c.lock()()
+	c.topic(topic).partitions[0].logs[broker].gapsEnd = end
+}
+
 // SetOldCopy makes a broker report old segments of partition 0 that its leader may lack. "" ends the report.
 func (c *Cluster) SetOldCopy(topic string, broker int32, directory string) {
 	defer c.lock()()

@@ -52,6 +52,8 @@ type log struct {
 	committed int64
 	// lostStart is where the log should start, if it has lost its first segments.
 	lostStart *int64
+	// gapsEnd is the offset that the log must reach to have the records for which compaction has made its gaps.
+	gapsEnd int64
 	// guardedForObserver is set if an observer was in the ISR when the replica stopped.
 	guardedForObserver bool
 

@@ -31,8 +31,8 @@ func (b Batches) From(offset int64) Batches {
 	return out
 }
 
-// ReadBatches returns the batches in all the segment files. It fails the test if two files contain different batches at
-// the same offset.
+// ReadBatches returns the batches in all the segment files, except those that compaction has emptied. It fails the test
+// if two files contain different batches at the same offset.
 func ReadBatches(t require.TestingT, files ...string) Batches {
 	out := Batches{}
 	for _, file := range files {
@@ -44,6 +44,9 @@ func ReadBatches(t require.TestingT, files ...string) Batches {
 				break
 			}
 			require.NoError(t, err, file)
+			if batch.Header.NumRecords == 0 {
+				continue
+			}
 			sum := crc32.ChecksumIEEE(batch.Raw)
 			if other, ok := out[batch.BaseOffset]; ok {
 				require.Equal(t, other, sum, "offset %d in %s", batch.BaseOffset, file)

@@ -52,6 +52,7 @@ func TestEveryPartitionChangeGetsTheObservers(t *testing.T) {
 var upstreamTests = map[string]string{
 	"ConfigurationControlManager.java":   `ConfigurationControlManager`,
 	"ConfigurationsDelta.java":           `ConfigurationsImage`,
+	"Cleaner.java":                       `LogCleaner`,
 	"TimeIndex.java":                     `TimeIndex|LogSegment`,
 	"LogLoader.java":                     `UnifiedLog|LocalLog`,
 	"MetadataLoader.java":                `MetadataLoader`,
@@ -69,6 +70,7 @@ var upstreamTests = map[string]string{
 	"DynamicBrokerConfig.scala":     `DynamicBrokerConfig`,
 	"KafkaApis.scala":               `KafkaApis`,
 	"KafkaController.scala":         `KafkaController|ControllerIntegration|ReplicaStateMachine`,
+	"LogCleaner.scala":              `LogCleaner`,
 	"Partition.scala":               `Partition(Lock|With\w+)?|Replica|AssignmentState|IsrExpiration|AlterPartition\w*`,
 	"PartitionStateMachine.scala":   `PartitionStateMachine|PartitionLeaderElectionAlgorithms`,
 	"RemoteLeaderEndPoint.scala":    `RemoteLeaderEndPoint`,

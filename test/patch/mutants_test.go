@@ -87,8 +87,8 @@ var mutants = map[build][]mutant{
 		{
 			hook: "refusal",
 			test: "TruncationTest#aStoppedReplicaDoesNotFetch",
-			from: "if (isStopped(tp))",
-			to:   "if (isStopped(tp) && tp.partition < 0)",
+			from: "if (mustCompareEpochs(tp))",
+			to:   "if (mustCompareEpochs(tp) && tp.partition < 0)",
 		},
 		{
 			hook: "refusal",
@@ -131,6 +131,8 @@ var mutants = map[build][]mutant{
 		{hook: "time-index", test: "LostStartTest#aPaddedTimeIndexGetsTheTimeOfItsSegment"},
 		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerGoesBackToTheStart"},
 		{hook: "move-restart", test: "TruncationTest#aMoveStartsAgainAfterARestart"},
+		{hook: "epoch-starts", test: "TombstonesTest#theCleanerKeepsTheStartOfEachEpoch"},
+		{hook: "gaps", test: "TruncationTest#anUnfinishedCopyStartsOverIfItsLeaderLacksTheLaterRecords"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{
 			hook: "placer",
@@ -169,7 +171,7 @@ var mutants = map[build][]mutant{
 		{
 			hook: "succession",
 			test: "TruncationTest#anElectedReplicaIsNoLongerStopped",
-			from: "truncationGuard.resume()",
+			from: "truncationGuard.onElected()",
 			to:   "truncationGuard.isStopped()",
 		},
 		{

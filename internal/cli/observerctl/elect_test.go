@@ -58,6 +58,17 @@ func requireRestored(c *ctltest.Incident) {
 	require.NotContains(c.T, c.Defaults(), "observer.note.elected.0")
 }
 
+func TestElectNamesAnUnfinishedCopy(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		const risk = "The copy of orders-0 on broker 4 is unfinished"
+		c.Kill(1, 2, 3)
+		c.CopyGaps("orders", 1, 4)
+		require.NotContains(c.T, c.Expect(exit.Done, strings.Fields("elect --fenced --dry-run")).Stdout, risk)
+		c.CopyGaps("orders", 1_000_000, 4)
+		c.RunReadOnly(exit.Done, "elect --fenced --dry-run", risk)
+	})
+}
+
 func TestElectKeepsTheBestLog(t *testing.T) {
 	tests := []struct {
 		name     string

@@ -271,11 +271,14 @@ func (plan *Plan) CheckFenced() error {
 // risks returns the warnings that precede the confirmation prompt.
 func (plan *Plan) risks() (risks []string) {
 	var offline, late []int32
-	var latePartitions, tiered []string
+	var latePartitions, unfinished, tiered []string
 	for _, e := range plan.Elections {
 		offline = sortedUnion(offline, e.Offline)
 		if e.Logs[0].StartsLate {
 			late, latePartitions = sortedUnion(late, []int32{e.Leader}), append(latePartitions, e.String())
+		}
+		if lo.HasKey(plan.s.States[e.Leader].Unfinished, e.PartitionID) {
+			unfinished = append(unfinished, fmt.Sprintf("%s on broker %d", e, e.Leader))
 		}
 		if plan.s.Topic(e.Topic).Tiered {
 			tiered = append(tiered, e.Topic)
@@ -292,6 +295,11 @@ func (plan *Plan) risks() (risks []string) {
 	}
 	if len(late) > 0 {
 		risks = append(risks, advice.LateStartRisk(textutil.JoinFirst(latePartitions), textutil.Brokers(late)))
+	}
+	if len(unfinished) > 0 {
+		risks = append(risks, fmt.Sprintf("The copy of %s is unfinished, and compaction has left gaps in it. A key whose "+
+			"last value was not copied loses its earlier values too. To elect another log, stop that broker.",
+			textutil.JoinFirst(unfinished)))
 	}
 	if len(tiered) > 0 {
 		risks = append(risks, advice.TieredRisk(textutil.JoinFirst(slices.Compact(tiered))))

@@ -50,6 +50,9 @@ type BrokerState struct {
 	Committed map[PartitionID]int64
 	// LostStart holds the offset at which a log should start, if this broker leads it and has lost its first segments.
 	LostStart map[PartitionID]int64
+	// Unfinished holds the offset that a copy of a compacted log must reach before it has a value for every key. Only
+	// the minimal profile reports it.
+	Unfinished map[PartitionID]int64
 	// OldCopy holds the directory with the segments of a log that has started over, if its leader may lack their records.
 	OldCopy map[PartitionID]string
 	// Cordoned reports that all log directories are cordoned, so that the broker gets no new replicas (KIP-1066).
@@ -240,6 +243,7 @@ func parseState(entries map[string]string) BrokerState {
 		Stopped:       map[PartitionID]StoppedReplica{},
 		Committed:     map[PartitionID]int64{},
 		LostStart:     map[PartitionID]int64{},
+		Unfinished:    map[PartitionID]int64{},
 		OldCopy:       map[PartitionID]string{},
 		Cordoned:      slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
 		FetchWait:     milliseconds(FetchWaitKey).Value,
@@ -311,6 +315,10 @@ func (b *BrokerState) add(entry, value string) bool {
 	case "lost-start":
 		start, err := strconv.ParseInt(value, 10, 64)
 		b.LostStart[id] = start
+		return err == nil
+	case "unfinished":
+		end, err := strconv.ParseInt(value, 10, 64)
+		b.Unfinished[id] = end
 		return err == nil
 	case "old-copy":
 		b.OldCopy[id] = value

@@ -29,7 +29,8 @@ func checkLeaderStartsLate(f *facts) *Finding {
 	finding := &Finding{Summary: subject("broker", brokers, "has", "have") + " lost old records", Nodes: brokers}
 	finding.Partitions = names
 	return finding.explain("The first segments of %s are missing on the leader, so consumers cannot read them. The "+
-		"other replicas keep theirs, and one that is behind cannot catch up.", textutil.JoinFirst(gaps)).
+		"other replicas keep theirs, and one that is behind cannot catch up. One that has begun to copy a compacted log "+
+		"again keeps them in the subdirectory observer-old-copy-*.", textutil.JoinFirst(gaps)).
 		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
 }
 

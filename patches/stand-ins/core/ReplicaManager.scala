@@ -9,6 +9,7 @@ ObserverState.replicas = entries => {
     divergence.foreach(entries.accept(s"diverged.${partition.topicPartition}", _))
     if (divergence.isDefined || partition.log.exists(_.highWatermark < committed))
       entries.accept(s"committed.${partition.topicPartition}", committed.toString)
+    partition.unfinishedUntil.foreach(end => entries.accept(s"unfinished.${partition.topicPartition}", end.toString))
     partition.lostStart.foreach(start => entries.accept(s"lost-start.${partition.topicPartition}", start.toString))
   }
 }

@@ -62,6 +62,7 @@ public final class ObserverTruncationGuard {
 
     private final int brokerId;
     private final Log log;
+    private final ObserverGaps gaps;
     private volatile boolean isLoaded;
 
     /**
@@ -83,9 +84,14 @@ public final class ObserverTruncationGuard {
     private volatile int askFor;
     private volatile int askIn = NEVER;
 
-    public ObserverTruncationGuard(int brokerId, Log log) {
+    /** The last leader epoch in which an unfinished copy has asked for the records that its gaps depend on. */
+    private volatile int gapsCheckedIn = NEVER;
+    private volatile boolean leaderLacksThem;
+
+    public ObserverTruncationGuard(int brokerId, Log log, ObserverGaps gaps) {
         this.brokerId = brokerId;
         this.log = log;
+        this.gaps = gaps;
     }
 
     /** Call once the log exists, with the high watermark of Kafka's checkpoint. */
@@ -108,6 +114,15 @@ public final class ObserverTruncationGuard {
         return fork != NOT_STOPPED;
     }
 
+    /** See {@link ObserverGaps}. Such a copy fetches from a new leader only after it has compared epochs with it. */
+    public boolean isUnfinished() {
+        return isLoaded && log.isCompacted() && log.endOffset() < gaps.end(log.dir());
+    }
+
+    private boolean mustCheckGaps(int leaderEpoch) {
+        return gapsCheckedIn != leaderEpoch && isUnfinished() && log.lastEpoch() >= 0 && gaps.epoch(log.dir()) < leaderEpoch;
+    }
+
     public long committed() {
         return committed;
     }
@@ -122,6 +137,7 @@ public final class ObserverTruncationGuard {
      * after each (KIP-279). A stopped replica goes through the same rounds without truncating.
      */
     public int epochToCompare(int leaderEpoch, int lastEpoch) {
+        if (mustCheckGaps(leaderEpoch)) return gaps.epoch(log.dir());
         return askIn == leaderEpoch ? askFor : lastEpoch;
     }
 
@@ -132,10 +148,18 @@ public final class ObserverTruncationGuard {
      */
     public boolean mayTruncate(Leader leader, EpochEndOffset answer) {
         int leaderEpoch = leader.epoch();
+        if (mustCheckGaps(leaderEpoch)) {
+            leaderLacksThem = answer.endOffset() < gaps.end(log.dir());
+            gapsCheckedIn = leaderEpoch;
+            return false;
+        }
+
         long leaderEnd = answer.endOffset() >= 0 ? answer.endOffset() : Math.min(fork(), log.endOffset());
         EpochEndOffset own = log.endOfEpoch(answer.leaderEpoch());
         long from = Math.min(leaderEnd, own.endOffset() >= 0 ? own.endOffset() : log.endOffset());
         askIn = NEVER;
+        boolean hasInvalidGaps =
+            gapsCheckedIn == leaderEpoch && leaderLacksThem || from < Math.min(log.endOffset(), gaps.end(log.dir()));
 
         // Old message formats have no epochs. If such a log were kept, the leader's records would be appended to it.
         boolean isGuarded = ObserverConfig.hasList() && !log.allowsUncleanElections() && log.lastEpoch() >= 0;
@@ -160,11 +184,13 @@ public final class ObserverTruncationGuard {
             // Compaction can also hide a fork from the leader. And a cleaner, here or on the broker that this log was
             // copied from, may have removed older values in favor of the records that are given up.
             boolean mayHideFork = fork() < from && leaderEnd < electedEnd;
-            if (log.isCompacted() && (mayHideFork || log.hasRecords(from, committed)))
+            if (log.isCompacted() && (mayHideFork || hasInvalidGaps || log.hasRecords(from, committed)))
                 log.empty(isHarmless ? Math.min(from, fork()) : committed);
             resume();
         }
         if (from < committed) setCommitted(Math.min(from, log.endOffset()));
+        if (hasInvalidGaps || log.lastEpoch() < 0 || !isGuarded) gaps.clear(log.dir());
+        leaderLacksThem = false;
         return true;
     }
 
@@ -233,8 +259,12 @@ public final class ObserverTruncationGuard {
         if (log.lastEpoch() > lastEpoch || !log.hasRecords(fork(), log.endOffset())) resume();
     }
 
-    /** Ends a refusal. Call when this replica is elected. */
-    public void resume() {
+    public void onElected() {
+        if (isUnfinished()) gaps.clear(log.dir());
+        resume();
+    }
+
+    private void resume() {
         if (!isStopped()) return;
         ObserverIds.LOG.info("The replica of {} is no longer stopped", log.dir().getName());
         if (!file().delete() && file().exists()) ObserverIds.LOG.warn("Cannot delete {}", file());

@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/tier"
 )
 
@@ -43,6 +44,10 @@ func TestLeaderWithACompactedCopy(t *testing.T) {
 	})
 
 	f.Reassign(compacted, bystander, west, east)
+	f.AwaitISR(compacted, west, bystander)
+	f.Stop(bystander)
+	require.NoError(f, segment.DropEmptyBatches(f.ReplicaDir(f, bystander, compacted)))
+	f.Restart(bystander)
 	f.AwaitISR(compacted, west, bystander)
 	require.NoError(f, f.ElectPreferred(compacted))
 	f.AwaitLeader(compacted, bystander)

@@ -51,8 +51,9 @@ func TestCompactionWhileTheObserverIsAway(t *testing.T) {
 		idleSince := time.Now()
 
 		c.subtest("SlowFirstCopyIsNotRepeated", copySlowly)
-		c.subtest("TruncatingAGapIsNoLoss", truncateAGap)
-		c.subtest("IdleTopicIsNotCopiedAgain", func(c guardedCluster) { // the observer has been away twice by now
+		c.subtest("MissedEpochsAreNoLoss", func(c guardedCluster) { truncateAGap(c, "epochs", false) })
+		c.subtest("TruncatingAGapIsNoLoss", func(c guardedCluster) { truncateAGap(c, "gaps", true) })
+		c.subtest("IdleTopicIsNotCopiedAgain", func(c guardedCluster) { // the observer has been away several times by now
 			writeKeys(c.Fixture, idle, "later", 10)
 			c.requireNoRecopy(idle)
 		})
@@ -70,8 +71,9 @@ func TestCompactionWhileTheObserverIsAway(t *testing.T) {
 //  2. The observer misses epoch B, with offsets 10 to 19. Compaction removes them, and it copies epoch C.
 //  3. Broker 2 has epoch B, but misses epoch C. Compaction removes that too, and broker 2 copies epoch D, and leads.
 //  4. The observer truncates epoch C. Its log then ends at offset 20, but the leader's epoch A ends at 10.
-func truncateAGap(c guardedCluster) {
-	const topic = "gaps"
+//
+// Only the cleaner of stock Kafka removes an epoch without a trace, so only then does step 4 take place.
+func truncateAGap(c guardedCluster, topic string, hasStockCleaner bool) {
 	c.Create(topic, []int32{1, 2, 3, 4}, eagerCompaction()...)
 	writeKeys(c.Fixture, topic, "kept", 10)
 	c.AwaitCommitted(4, topic, 10)
@@ -87,19 +89,28 @@ func truncateAGap(c guardedCluster) {
 	c.Restart(4)
 	c.AwaitCommitted(4, topic, 32)
 	c.Stop(4, 1)
+	if hasStockCleaner {
+		require.NoError(c, segment.DropEmptyBatches(c.ReplicaDir(c, 4, topic)))
+	}
 
 	c.AwaitLeader(topic, 3)
 	writeKeys(c.Fixture, topic, "overwritten", 10)
 	c.compactAway(topic, 10, 32)
 	c.Restart(1, 2)
 	c.AwaitISR(topic, 1, 2, 3)
+	if hasStockCleaner {
+		c.Stop(2)
+		require.NoError(c, segment.DropEmptyBatches(c.ReplicaDir(c, 2, topic)))
+		c.Restart(2)
+		c.AwaitISR(topic, 1, 2, 3)
+	}
 	require.NoError(c, c.ElectPreferred(topic))
 	c.AwaitLeader(topic, 2)
 	c.Restart(4)
 
 	c.awaitFetches(4, topic)
 	c.requireOnSomeDisk(topic, kept)
-	if c.profile == versions.Minimal { // the full profile takes the gap for a loss, and stops
+	if c.profile == versions.Minimal || !hasStockCleaner { // the full profile takes the gap for a loss, and stops
 		c.requireNoRecopy(topic)
 		require.Empty(c, c.logLines(4, topic, refusalMessage))
 	}

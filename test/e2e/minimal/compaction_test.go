@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/tier"
 )
 
@@ -55,6 +56,10 @@ func followSilentLeader(f framework.Fixture) {
 	})
 	f.Stop(2)
 	require.NoError(f, f.Cluster.ReplaceDisk(2))
+	f.Restart(2)
+	f.AwaitISR(topic, 1, 2)
+	f.Stop(2)
+	require.NoError(f, segment.DropEmptyBatches(f.ReplicaDir(f, 2, topic)))
 	f.Restart(2)
 	f.AwaitISR(topic, 1, 2)
 	f.MoveLeader(topic, 2, 1, 3)

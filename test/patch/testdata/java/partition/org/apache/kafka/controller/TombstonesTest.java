@@ -6,12 +6,17 @@
  */
 package org.apache.kafka.controller;
 
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 
 import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.message.FetchResponseData;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
+import org.apache.kafka.storage.internals.log.Cleaner;
+import org.apache.kafka.storage.internals.log.LogToClean;
+import org.apache.kafka.storage.internals.log.SkimpyOffsetMap;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -21,6 +26,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.mockito.Mockito.mock;
 
 /** An observer of a compacted topic, whose log ends at offset 11. */
 public class TombstonesTest extends PartitionFixture {
@@ -41,6 +47,21 @@ public class TombstonesTest extends PartitionFixture {
         var records = MemoryRecords.withRecords(offset, Compression.NONE, epoch, new SimpleRecord(new byte[1], new byte[1]));
         var data = new FetchResponseData.PartitionData().setRecords(records).setHighWatermark(highWatermark);
         fetcher().processPartitionData(topicPartition(), logEnd(), epoch, data.setLogStartOffset(0));
+    }
+
+    @Test
+    public void theCleanerKeepsTheStartOfEachEpoch() throws Exception {
+        var log = partition().localLogOrException();
+        for (int offset = 11; offset < 17; offset++) receiveInEpoch(offset < 14 ? 3 : 4, offset, offset + 1);
+        log.roll();
+
+        var cleaner = new Cleaner(0, new SkimpyOffsetMap(1 << 16), 1 << 16, 1 << 16, 0.9, mock(), time(), partition -> { });
+        for (int pass = 0; pass < 2; pass++) cleaner.clean(new LogToClean(log, 0, 17, false));
+
+        List<String> batches = new ArrayList<>();
+        log.logSegments().forEach(segment -> segment.log().batches().forEach(batch ->
+            batches.add(batch.partitionLeaderEpoch() + "@" + batch.baseOffset() + "x" + batch.countOrNull())));
+        assertEquals(List.of("1@0x0", "3@10x0", "4@14x0", "4@16x1"), batches);
     }
 
     @Test

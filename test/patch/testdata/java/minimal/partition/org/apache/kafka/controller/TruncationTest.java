@@ -134,6 +134,71 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(stops, isStopped());
     }
 
+    private void copy(long offset, long highWatermark) {
+        var records = MemoryRecords.withRecords(offset, Compression.NONE, 3, new SimpleRecord(new byte[1], new byte[1]));
+        var data = new FetchResponseData.PartitionData().setRecords(records).setHighWatermark(highWatermark);
+        fetcher().processPartitionData(topicPartition(), logEnd(), 4, data.setLogStartOffset(0));
+    }
+
+    /** Lets a new fetcher compare epochs with a leader whose epochs 3 and 4 end at the given offsets. */
+    private void compareEpochs(long endOf3, long endOf4) {
+        ReplicaFetcherThread fetcher = fetcher();
+        doAnswer(call -> {
+            int epoch = call.<Map<?, OffsetForLeaderPartition>>getArgument(0).get(topicPartition()).leaderEpoch();
+            return Map.of(topicPartition(), new EpochEndOffset().setLeaderEpoch(epoch).setEndOffset(epoch == 3 ? endOf3 : endOf4));
+        }).when(fetcher.leader()).fetchEpochEndOffsets(any());
+        doReturn(new ResultWithPartitions<>(Optional.empty(), Set.of())).when(fetcher.leader()).buildFetch(any());
+        for (int round = 0; round < 2 && !fetcher.fetchState(topicPartition()).get().isReadyForFetch(); round++) {
+            fetcher.removePartitions(asScala(Set.of(topicPartition())));
+            var state = new InitialFetchState(topicId(), fetcher.leader().brokerEndPoint(), partition().getLeaderEpoch(), logEnd());
+            fetcher.addPartitions(asScala(Map.of(topicPartition(), state)));
+            fetcher.doWork();
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource(textBlock = """
+        # the fetched offset, the high watermark then, the next leader's end of epochs 3 and 4, end of the log, stops
+        20, 50, 30, 49,  0, false
+        20, 50, 21, 21,  0, false
+        20, 50, 30, 50, 21, false
+        # the copy has records that the leader has lost
+        20, 50, 15, 15, 21, true
+        # no gap, and a finished copy
+        11, 50, 30, 30, 12, false
+        20, 21, 21, 21, 21, false
+        """)
+    public void anUnfinishedCopyStartsOverIfItsLeaderLacksTheLaterRecords(long offset, long highWatermark, long endOf3,
+                                                                          long endOf4, long end, boolean stops) {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        copy(offset, highWatermark);
+        restart(5);
+        String unfinished = offset == 20 && highWatermark == 50 ? "50" : null;
+        withReplicaManager(replicas -> assertEquals(unfinished, describe("observer.state").get("unfinished." + topicPartition())));
+
+        compareEpochs(endOf3, endOf4);
+
+        assertEquals(end, logEnd());
+        assertEquals(stops, isStopped());
+        assertEquals(end == 0, oldCopyBytes() > 0);
+        assertEquals(unfinished != null && end > 0, partition().truncationGuard().isUnfinished());
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    public void aCopyIsNoLongerUnfinishedOnceItIsElectedOrEmpty(boolean isElected) {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        copy(20, 50);
+        if (isElected) partition().truncationGuard().onElected();
+        else partition().truncateFullyAndStartAt(0, false, Optional.empty());
+        restart(5);
+
+        compareEpochs(21, 21);
+
+        assertFalse(partition().truncationGuard().isUnfinished());
+        assertEquals(isElected ? 21 : 0, logEnd());
+    }
+
     @Test
     public void uncommittedRecordsAreTruncated() {
         observeTwoEpochs(Map.of());
@@ -297,7 +362,7 @@ public class TruncationTest extends PartitionFixture {
         stopAt(10, Map.of());
         startMove();
         assertTrue(partition().runCallbackIfFutureReplicaCaughtUp(future -> scala.runtime.BoxedUnit.UNIT));
-        partition().truncationGuard().resume();
+        partition().truncationGuard().onElected();
 
         assertTrue(partition().maybeReplaceCurrentWithFutureReplica());
         assertFalse(Files.exists(refusal()));

@@ -1,0 +1,12 @@
+# From Kafka 4.1, this class is in Cleaner.java.
+file: core/src/main/scala/kafka/log/LogCleaner.scala
+releases: "<4.1"
+anchors:
+- hunk: epoch-starts/declare
+  before: "private def restoreBuffers("
+  older: [{releases: "<3.8", from: private def restore, to: def restore}]
+- hunk: epoch-starts/reset
+  before: "val upperBoundOffset = cleanable.firstUncleanableOffset"
+- hunk: epoch-starts
+  at: "if (batch.hasProducerId && isBatchLastRecordOfProducer)"
+  replace: "batch.hasProducerId && isBatchLastRecordOfProducer"
