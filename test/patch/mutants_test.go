@@ -132,7 +132,7 @@ var mutants = map[build][]mutant{
 		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerGoesBackToTheStart"},
 		{hook: "move-restart", test: "TruncationTest#aMoveStartsAgainAfterARestart"},
 		{hook: "epoch-starts", test: "TombstonesTest#theCleanerKeepsTheStartOfEachEpoch"},
-		{hook: "gaps", test: "TruncationTest#anUnfinishedCopyStartsOverIfItsLeaderLacksTheLaterRecords"},
+		{hook: "gaps", test: "TruncationTest#aCopyWithAGapIsUnfinished"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{
 			hook: "placer",

@@ -140,6 +140,15 @@ public class TruncationTest extends PartitionFixture {
         fetcher().processPartitionData(topicPartition(), logEnd(), 4, data.setLogStartOffset(0));
     }
 
+    @Test
+    public void aCopyWithAGapIsUnfinished() {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        copy(20, 22);
+        assertTrue(fetcher().fetchState(topicPartition()).get().isTruncating());
+        copy(21, 50);
+        assertTrue(fetcher().fetchState(topicPartition()).get().isReadyForFetch());
+    }
+
     /** Lets a new fetcher compare epochs with a leader whose epochs 3 and 4 end at the given offsets. */
     private void compareEpochs(long endOf3, long endOf4) {
         ReplicaFetcherThread fetcher = fetcher();
