@@ -34,10 +34,15 @@ anchors:
   - {releases: ">=3.9 <4", from: fetchResponse, to: "createResponse(0, unconvertedFetchResponse)"}
 - hunk: hold/declare
   before: "def close(): Unit ="
-  older: [{releases: "<4.4", from: "body()", to: "body[AbstractRequest]"}]
+  older:
+  - {releases: "<4.4", from: "body()", to: "body[AbstractRequest]"}
+  - {releases: "<4.4", from: ": Request)", to: ": RequestChannel.Request)"}
 - hunk: hold
   in: "override def handle("
   before: "case ApiKeys.PRODUCE =>"
+- hunk: hold-markers/declare
+  in: "def handleWriteTxnMarkersRequest("
+  before: "var skippedMarkers = 0"
 - hunk: hold-markers
   in: "def handleWriteTxnMarkersRequest("
   before: "case Some("

@@ -61,9 +61,9 @@ withGossip(UPSTREAM)
 // endregion
 
 // region hold/declare: clients wait while a failover repairs their transactions and groups; see ObserverHold
-private def rejectIfHeld(request: RequestChannel.Request): Boolean = {
+private def rejectIfHeld(request: Request): Boolean = {
   def ifPermitted(operation: AclOperation, kind: ResourceType, name: String, partition: Int) =
-    if (authHelper.authorize(request.context, operation, kind, name, false, false)) partition else ObserverHold.DENIED
+    if (authHelper.authorize(request.context, operation, kind, name, false, false, 1)) partition else ObserverHold.DENIED
   val error = ObserverHold.admit(request.context, request.body(),
     group => ifPermitted(READ, GROUP, group, groupCoordinator.partitionFor(group)),
     id => ifPermitted(WRITE, TRANSACTIONAL_ID, id, txnCoordinator.partitionFor(id)))
@@ -77,11 +77,15 @@ private def rejectIfHeld(request: RequestChannel.Request): Boolean = {
 case _ if ObserverHold.isSet && rejectIfHeld(request) =>
 // endregion
 
+// region hold-markers/declare: whether a held marker has paused this request's connection
+var isPaused = false
+// endregion
+
 // region hold-markers: the coordinator sends a held marker again, as it does if the partition has moved
 case _ if ObserverHold.isSet && ObserverHold.holdsMarker(request.context, marker.producerId) =>
   // The coordinator retries without a backoff, so pause its connection. Kafka allows that once per request.
-  if (request.apiThrottleTimeMs == 0) requestHelper.throttle(quotas.request, request, 250)
-  request.apiThrottleTimeMs = 250
+  if (!isPaused) requestHelper.throttle(quotas.request, request, 250)
+  isPaused = true
   currentErrors.put(partition, Errors.NOT_LEADER_OR_FOLLOWER)
 // endregion
 

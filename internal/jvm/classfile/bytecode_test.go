@@ -30,6 +30,9 @@ func TestOnlyKnownIdiomsAreEquivalent(t *testing.T) {
 		javac8  = "invokevirtual java/lang/Object.getClass:()Ljava/lang/Class;"
 		javac9  = "invokestatic java/util/Objects.requireNonNull:(Ljava/lang/Object;)Ljava/lang/Object;"
 		generic = "invokestatic B.get:()Ljava/lang/Object;"
+		outer   = "aload_0, aload_1, putfield A.this$0:LB;"
+		capture = "aload_0, iload 2, putfield A.val$n:I"
+		another = "aload_0, iload 3, putfield A.val$n:I"
 	)
 	plain := classtest.Class{Methods: methods{{Name: "m"}}}
 	tests := []struct {
@@ -71,6 +74,9 @@ func TestOnlyKnownIdiomsAreEquivalent(t *testing.T) {
 		{name: "a lambda with another body", a: callingLambda("lambda$m$0", "nop"), b: callingLambda("lambda$m$3", "pop")},
 		{name: "a lambda of another method", a: callingLambda("lambda$m$0", "nop"), b: callingLambda("lambda$n$0", "nop")},
 		{name: "a lambda that nothing calls", a: classtest.Class{Methods: methods{{Name: "lambda$m$0"}}}},
+		{name: "the outer last", a: withCode(outer + ", " + capture), b: withCode(capture + ", " + outer), idiom: "outer-last"},
+		{name: "another capture", a: withCode(outer + ", " + capture), b: withCode(another + ", " + outer)},
+		{name: "swapped captures", a: withCode(another + ", " + capture), b: withCode(capture + ", " + another)},
 		{name: "an added method", a: plain},
 		{name: "a method's flags", a: plain, b: classtest.Class{Methods: methods{{Name: "m", Access: Final}}}},
 		{name: "an added field", a: classtest.Class{Fields: []string{"f"}}},

@@ -216,6 +216,11 @@ func (c *comparison) method(x, y *member) {
 		return
 	}
 
+	if codeA, codeB := x.code.withOuterFirst(), y.code.withOuterFirst(); (codeA == x.code) != (codeB == y.code) {
+		x.code, y.code = codeA, codeB
+		c.result.Idioms[idiomOuterLast]++
+	}
+
 	aligned := align(x.code, y.code, c.pair)
 	renumbered := false
 	if !aligned.matches() {

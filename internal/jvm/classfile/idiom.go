@@ -31,7 +31,40 @@ const (
 	// idiomEnumValues: javac 15 and later build an enum's array of constants in a method $values (JDK-8241798). Earlier
 	// versions put the same instructions in the static initializer.
 	idiomEnumValues = "enum-values"
+	// idiomOuterLast: the constructor of a local class stores the outer instance and the captured variables before
+	// anything else. javac 17 begins with the outer instance, and javac 25 ends with it.
+	idiomOuterLast = "outer-last"
 )
+
+// withOuterFirst returns k with the store of the outer instance moved before those of the captured variables. It returns
+// k itself unless k is straight-line code that begins with those stores in the other order; see idiomOuterLast.
+func (k *code) withOuterFirst() *code {
+	const length = 3 // aload_0, the load of a parameter, and putfield
+	stores := func(at int, prefix string) bool {
+		if at+length > len(k.instructions) {
+			return false
+		}
+		this, value, put := k.instructions[at], k.instructions[at+1], k.instructions[at+2]
+		return this.op == opAload0 && opIload <= value.op && value.op <= opAload3 && put.op == opPutfield &&
+			strings.HasPrefix(put.ref.text, "Field "+symbol(k.class.this)+"."+prefix)
+	}
+	at := 0
+	for stores(at, "val$") {
+		at += length
+	}
+	if at == 0 || !stores(at, "this$") || !k.isStraight() {
+		return k
+	}
+
+	moved := *k
+	moved.instructions = slices.Concat(k.instructions[at:at+length], k.instructions[:at], k.instructions[at+length:])
+	return &moved
+}
+
+func (k *code) isStraight() bool {
+	jumps := slices.ContainsFunc(k.instructions, func(in instruction) bool { return len(in.jumps) > 0 })
+	return !jumps && len(k.handlers) == 0
+}
 
 // valuesMethod is where javac 15 and later build the array of an enum's constants.
 const valuesMethod = "$values"
@@ -89,8 +122,7 @@ func isInlinable(m *member) bool {
 	if m == nil || m.code == nil || m.access != private|Static|synthetic || len(m.attrs) > 0 {
 		return false
 	}
-	jumps := slices.ContainsFunc(m.code.instructions, func(in instruction) bool { return len(in.jumps) > 0 })
-	return !jumps && len(m.code.handlers) == 0 && m.code.locals == 0
+	return m.code.isStraight() && m.code.locals == 0
 }
 
 // hasUnnamedParameters reports whether line is a MethodParameters attribute in which all parameters are unnamed.

@@ -35,6 +35,8 @@ const (
 	opLload           = 22
 	opDload           = 24
 	opAload           = 25
+	opAload0          = 42
+	opAload3          = 45
 	opIstore          = 54
 	opAstore          = 58
 	opPop             = 87
@@ -50,6 +52,7 @@ const (
 	opReturn          = 177
 	opGetstatic       = 178
 	opGetfield        = 180
+	opPutfield        = 181
 	opInvokevirtual   = 182
 	opInvokestatic    = 184
 	opInvokeinterface = 185

@@ -24,7 +24,7 @@ const log4j = "2.24.3"
 // runsUpstreamTests reports whether upstream's tests are run against the patched jars of a Kafka version.
 func runsUpstreamTests(version string) bool {
 	switch version {
-	case "3.7.1", "3.9.2", "4.1.0", "4.3.1":
+	case "3.7.1", "3.9.2", "4.1.0", "4.3.1", "4.4.0":
 		return true
 	}
 	return false

@@ -34,6 +34,7 @@ type Method struct {
 var opcodes = map[string]byte{
 	"nop": 0, "bipush": 16, "ldc": 18, "ldc_w": 19, "iload": 21, "aload": 25, "istore": 54, "pop": 87, "dup": 89,
 	"return": 177, "invokevirtual": 182, "invokestatic": 184, "checkcast": 192, "ifnull": 198,
+	"aload_0": 42, "aload_1": 43, "putfield": 181,
 }
 
 // The tags of constants.
@@ -41,6 +42,7 @@ const (
 	tagUtf8        = 1
 	tagClass       = 7
 	tagString      = 8
+	tagField       = 9
 	tagMethod      = 10
 	tagNameAndType = 12
 )
@@ -119,10 +121,14 @@ func (p *pool) instruction(text string) []byte {
 		return u2(encoded, p.add(tagString, p.utf8(operand)))
 	case "checkcast":
 		return u2(encoded, p.class(operand))
-	case "invokevirtual", "invokestatic":
+	case "invokevirtual", "invokestatic", "putfield":
+		tag := byte(tagMethod)
+		if mnemonic == "putfield" {
+			tag = tagField
+		}
 		owner, member, _ := strings.Cut(operand, ".")
 		name, descriptor, _ := strings.Cut(member, ":")
-		return u2(encoded, p.add(tagMethod, p.class(owner), p.add(tagNameAndType, p.utf8(name), p.utf8(descriptor))))
+		return u2(encoded, p.add(tag, p.class(owner), p.add(tagNameAndType, p.utf8(name), p.utf8(descriptor))))
 	}
 	return encoded
 }
