@@ -32,7 +32,7 @@ func TestOnlyKnownIdiomsAreEquivalent(t *testing.T) {
 		generic = "invokestatic B.get:()Ljava/lang/Object;"
 		outer   = "aload_0, aload_1, putfield A.this$0:LB;"
 		capture = "aload_0, iload 2, putfield A.val$n:I"
-		another = "aload_0, iload 3, putfield A.val$n:I"
+		another = "aload_0, iload 1, putfield A.val$n:I"
 	)
 	plain := classtest.Class{Methods: methods{{Name: "m"}}}
 	tests := []struct {
