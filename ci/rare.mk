@@ -37,6 +37,8 @@ bench: build
 	@echo "After Kafka's own build has failed, apply may take 15 s longer than with --source maven."
 	$(GO) test -timeout 1h -run '^$$' -bench Release -benchtime 1x ./test/bench/release
 	@echo 'The limits are 3 s for an unchanged recipe, and 1.2 times the duration of "image" for a new base.'
+	$(GO) test -timeout 1h -run '^$$' -bench 'Repeated|AllVersions' -benchtime 1x ./test/bench/release
+	@echo 'A repeated apply may take 0.1 times as long as the first, and a repeated push 0.25 times.'
 	$(GO) test -timeout 1h -run '^$$' -bench DemoUp -benchtime 1x ./test/e2e/tutorial
 	@echo 'The limits for demo up are 45 s and 3 GB.'
 	ci/bench-watch $(OBSERVERCTL) $(GO)

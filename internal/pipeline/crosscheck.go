@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+	"sync"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
@@ -75,6 +76,9 @@ func (b *Build) gradleCompiler() (*gradle.Compiler, error) {
 	}, err
 }
 
+// ownBuild is held while Kafka's own build runs. That build uses all cores, and takes Gradle's downloads for itself.
+var ownBuild sync.Mutex
+
 // runGradle follows the steps that [CrossCheck] describes. The result is nil if Gradle did not run.
 func (b *Build) runGradle(ctx context.Context, in compile.Inputs, progress *progress) (*compile.Result, error) {
 	check := b.crossCheck
@@ -90,7 +94,13 @@ func (b *Build) runGradle(ctx context.Context, in compile.Inputs, progress *prog
 	}
 	compiler.OnTask = progress.show
 
+	if compiler.Tree.HasBuild {
+		ownBuild.Lock()
+	}
 	result, err := compiler.Compile(ctx, in)
+	if compiler.Tree.HasBuild {
+		ownBuild.Unlock()
+	}
 	if err == nil || ctx.Err() != nil || check.Required {
 		return result, withGradleRemedies(err, compiler.Tree)
 	}

@@ -45,7 +45,7 @@ func newFix(t *testing.T, version, scala string) *fix {
 	require.NoError(t, err)
 	tree, err := client.Fetch(t.Context(), target.Release, upstream.AllModules)
 	require.NoError(t, err)
-	config := pipeline.Pipeline{Upstream: client, Catalog: catalog, Log: log, Tool: "test", CacheUnpatched: true}
+	config := pipeline.Pipeline{Upstream: client, Catalog: catalog, Log: log, Tool: "test", Reuse: true}
 	return &fix{t: t, config: config, target: target, sources: tree.FS}
 }
 

@@ -12,15 +12,10 @@ package pipeline
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"time"
 
-	"github.com/samber/lo"
-
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/jvm/toolchain"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/patch/anchor"
@@ -94,9 +89,11 @@ type Pipeline struct {
 	JDK toolchain.JDKRequirement
 	// Outputs holds the expected digests of the jars. The zero value disables the comparison.
 	Outputs bundle.Outputs
-	// CacheUnpatched reuses the compiled unpatched classes from an earlier build.
-	CacheUnpatched bool
-	Log            *slog.Logger
+	// Reuse takes classes from the cache, if this machine has compiled them from the same inputs.
+	Reuse bool
+	// Jobs is the number of targets that [Pipeline.ForEach] builds at the same time. The default is 1.
+	Jobs int
+	Log  *slog.Logger
 }
 
 // Build holds the state of building one target. It is not safe for concurrent use.
@@ -114,6 +111,8 @@ type Build struct {
 	// MatchesLock reports whether the jars were compared with [Pipeline.Outputs] and matched. It is false if Outputs has
 	// no entry for this build. A mismatch fails the build.
 	MatchesLock bool
+	// Reused is set if no compiler has run; see [Pipeline.Reuse].
+	Reused bool
 	// Files maps the name of each file in the bundle to its content.
 	Files map[string][]byte
 
@@ -123,6 +122,8 @@ type Build struct {
 	direct     *compile.Result
 	whole      *compile.Result // Gradle's output, or nil if Gradle did not run
 	jarDir     string
+	// done is closed once this build and all before it have ended, and turn is the done of the one before.
+	turn, done chan struct{}
 }
 
 // Start returns a build on which no stage has run. The caller closes it.
@@ -153,33 +154,4 @@ func (b *Build) Name() string {
 		return b.Target.String() + "-with-patches"
 	}
 	return b.Target.String()
-}
-
-// ForEach calls fn with a new build of each target, in order, and joins the errors. A target that fails does not
-// stop the others. An unreachable server is tried only once; see [upstream.Client].
-func (p *Pipeline) ForEach(ctx context.Context, targets []versions.Target, fn func(*Build) error) error {
-	first := targets[0].Release.String()
-	last := targets[len(targets)-1].Release.String()
-	if p.Upstream.Dir != "" && first != last {
-		return errkind.Invalid.Errorf("--dir holds the sources of one Kafka version, but --version selects %s to %s",
-			first, last)
-	}
-
-	var errs []error
-	var previous *Build
-	for _, target := range targets {
-		b := p.Start(target)
-		if previous != nil && previous.Target.Release.Version.Equal(target.Release.Version) {
-			b.Source = previous.Source
-		}
-
-		errs = append(errs, fn(b), b.Close())
-		if ctx.Err() != nil {
-			break
-		}
-		previous = b
-	}
-	// The targets of one Kafka version fail in the same way if its sources are missing.
-	errs = lo.UniqBy(errs, func(err error) string { return fmt.Sprint(err) })
-	return errors.Join(append(errs, ctx.Err())...)
 }

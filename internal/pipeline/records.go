@@ -1,12 +1,7 @@
 package pipeline
 
 import (
-	"crypto/rand"
-	"os"
-	"sync"
-
 	"observer-patch/internal/pipeline/bundle"
-	"observer-patch/internal/safefs"
 	"observer-patch/internal/upstream/cache"
 )
 
@@ -14,24 +9,13 @@ import (
 // before any stage has run.
 func (b *Build) Request() cache.Record {
 	p := b.config
-	request := cache.Record{"build", b.Name(), toolDigest(), p.Catalog.Digest(), p.Upstream.Policy}
+	request := cache.Record{"build", b.Name(), cache.Program(), p.Catalog.Digest(), p.Upstream.Policy}
 	request = append(request, b.crossCheck != nil, b.requiresGradle(), p.Supplier, p.NeedsLibraries, p.Repository)
 	for _, extra := range p.ExtraPatches {
 		request = append(request, extra.Name, extra.SHA256())
 	}
 	return request
 }
-
-// toolDigest returns the digest of the running binary, to distinguish binaries that report the same version. If the
-// binary is unreadable, it returns a random value, so that no record from another run matches.
-var toolDigest = sync.OnceValue(func() string {
-	self, _ := os.Executable() // on error, safefs.Digest fails below
-	digest, _, err := safefs.Digest(self)
-	if err != nil {
-		return rand.Text()
-	}
-	return digest
-})
 
 // WasBuiltLocally reports whether an earlier build with the same [Build.Request] produced exactly these files on this
 // machine, according to the local cache. The bundle's own checksums cannot show this, because anyone who modifies a jar

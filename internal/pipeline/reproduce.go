@@ -37,7 +37,7 @@ func (p *Pipeline) Reproduce(ctx context.Context, claimed *bundle.Bundle) (*Buil
 	}
 
 	config := *p
-	config.CacheUnpatched = false
+	config.Reuse = false
 	config.Tool = claimed.Statement.Tool()
 	config.JDK.Recorded = definition.Internal.JDK.Version
 	config.ExtraPatches = slices.Clone(p.ExtraPatches)

@@ -19,7 +19,6 @@ import (
 	"observer-patch/internal/pipeline/compile"
 	"observer-patch/internal/pipeline/proof"
 	"observer-patch/internal/upstream"
-	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/source"
 	"observer-patch/internal/upstream/versions"
 )
@@ -212,22 +211,11 @@ func (b *Build) checkUnlockedTree(ctx context.Context) error {
 // compile implements the Compile stage. It runs javac and scalac on the patched files, and puts the classes into copies
 // of the published jars. If Gradle is enabled, it also runs Gradle, whose classes are used only for comparison.
 func (b *Build) compile(ctx context.Context) error {
-	cacheDir, err := cache.Dir()
+	err := b.reuse()
+	if err == nil && !b.Reused {
+		err = b.runCompilers(ctx)
+	}
 	if err != nil {
-		return err
-	}
-	if b.config.CacheUnpatched {
-		b.CacheDir = filepath.Join(cacheDir, "unpatched")
-	}
-
-	run := b.compileConcurrently
-	if len(b.ExtraPatches) > 0 { // Gradle must also build the affected files that compile.Direct finds
-		run = b.compileSequentially
-	}
-
-	progress := b.startProgress()
-	defer progress.stop()
-	if err := run(ctx, progress); err != nil {
 		return fmt.Errorf("%s: %w", b.Name(), err)
 	}
 
@@ -244,6 +232,16 @@ func (b *Build) compile(ctx context.Context) error {
 		return err
 	}
 	return b.RepackJars(b.direct.Modules, b.jarDir)
+}
+
+func (b *Build) runCompilers(ctx context.Context) error {
+	b.ReuseUnpatched = b.config.Reuse
+	progress := b.startProgress()
+	defer progress.stop()
+	if len(b.ExtraPatches) > 0 { // Gradle must also build the affected files that compile.Direct finds
+		return b.compileSequentially(ctx, progress)
+	}
+	return b.compileConcurrently(ctx, progress)
 }
 
 // compileConcurrently runs both compilers at the same time. If Gradle fails, [compile.Direct] continues, and its error
@@ -291,6 +289,9 @@ func (b *Build) verify(ctx context.Context) (err error) {
 	}
 	if !b.CustomPatch {
 		b.MatchesLock, err = b.config.Outputs.Check(b.Target.String(), b.Locked())
+	}
+	if err == nil {
+		b.keepForReuse()
 	}
 	return err
 }

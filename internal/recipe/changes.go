@@ -17,6 +17,12 @@ type Change struct {
 	To   string `json:"to"`
 }
 
+// IsArtifact reports whether the change is to the digest of a download from Maven.
+func (c Change) IsArtifact() bool {
+	_, field, _ := strings.Cut(c.Key, ".")
+	return strings.HasPrefix(field, "artifacts.")
+}
+
 // compare returns the changes from l to the given lock, sorted by key. It returns nil if there is no lock file yet.
 //
 // A change to a value that should be immutable, such as the digest of a Maven artifact, is always an
@@ -85,7 +91,7 @@ func (c Change) isAllowed(all []Change) bool {
 		})
 	}
 
-	product, field, _ := strings.Cut(c.Key, ".")
+	product, _, _ := strings.Cut(c.Key, ".")
 	switch c.Key {
 	case "jars.commit":
 		return followsChangeOf("inputs.kafka")
@@ -97,6 +103,6 @@ func (c Change) isAllowed(all []Change) bool {
 		// same.
 		return followsChangeOf("inputs.", "jars.digest", product+".")
 	default:
-		return !strings.HasPrefix(field, "artifacts.")
+		return !c.IsArtifact()
 	}
 }

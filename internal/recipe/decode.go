@@ -61,7 +61,9 @@ type document struct {
 // decode parses YAML into a struct, which is passed by pointer. Unlike the YAML library's decoder, it records the line
 // of every key, reports all errors together, and keeps scalars as written, so that version 2.20 does not become the
 // number 2.2.
-func decode(name string, content []byte, into any) (*document, error) {
+//
+// replacements lists pairs of an old and a new text, which apply before the file is parsed.
+func decode(name string, content []byte, into any, replacements ...string) (*document, error) {
 	d := &document{name: name, lines: map[string]int{"": 1}, values: map[string]string{}}
 	text, err := textutil.Decode(content, encoding.Nop)
 	if err != nil {
@@ -69,6 +71,7 @@ func decode(name string, content []byte, into any) (*document, error) {
 		return d, d.err()
 	}
 
+	text = []byte(strings.NewReplacer(replacements...).Replace(string(text)))
 	file, err := parser.ParseBytes(textutil.UnixLines(text), 0)
 	if syntax, ok := errors.AsType[yaml.Error](err); ok && syntax.GetToken() != nil {
 		d.lines[""] = syntax.GetToken().Position.Line
@@ -115,6 +118,11 @@ func (d *document) fill(key string, node ast.Node, into reflect.Value) {
 		return
 	}
 
+	if tags, ok := into.Addr().Interface().(*Tags); ok && !isList(node) {
+		*tags = Tags{d.scalar(key, node)}
+		return
+	}
+
 	switch into.Kind() {
 	case reflect.Pointer:
 		into.Set(reflect.New(into.Type().Elem()))
@@ -140,6 +148,11 @@ func (d *document) fill(key string, node ast.Node, into reflect.Value) {
 	default:
 		into.SetString(d.scalar(key, node))
 	}
+}
+
+func isList(node ast.Node) bool {
+	_, ok := node.(*ast.SequenceNode)
+	return ok
 }
 
 // fieldsOf returns the fields of a struct by their YAML keys, including those of embedded structs.
@@ -210,6 +223,9 @@ func (d *document) scalar(key string, node ast.Node) string {
 		d.values[key] = strings.TrimSpace(node.Value.Value)
 	case *ast.StringNode, *ast.IntegerNode, *ast.FloatNode, *ast.BoolNode:
 		d.values[key] = strings.TrimSpace(node.GetToken().Value)
+	case *ast.MappingNode, *ast.MappingValueNode:
+		d.failf(key, "expected one plain value; quote it if it has a colon")
+		return ""
 	}
 	if d.values[key] == "" {
 		d.failf(key, "expected one plain value; set a value, or remove the key")

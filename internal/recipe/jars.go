@@ -42,6 +42,9 @@ func (r *releaseRun) provideJars(ctx context.Context) error {
 	if err := bundle.Write(ctx, cached, build.Files, ""); err != nil {
 		r.Pipeline.Log.Warn("cannot cache the jars", "error", err)
 	}
+	if build.Reused {
+		return r.stageJars(ctx, build.Files, Written)
+	}
 	return r.stageJars(ctx, build.Files, Compiled)
 }
 
@@ -104,10 +107,10 @@ func pinJars(jars *bundle.Bundle) Product {
 func jdkName(version, vendor string) string { return strings.TrimSpace(version + " " + vendor) }
 
 func (r *releaseRun) compile(ctx context.Context, build *pipeline.Build) error {
-	// Check the library rules first, so that a mistake in them is reported before the slow compilation.
-	if _, err := r.packager.resolveLibraries(ctx, r.Recipe.Libraries); err != nil {
-		return r.Recipe.file.at("libraries", err)
+	if err := r.checkInputs(ctx); err != nil {
+		return err
 	}
+	r.Pipeline.Prefetch(ctx, r.Recipe.target)
 	if err := build.Run(ctx, pipeline.Resolve); err != nil {
 		return err
 	}

@@ -272,6 +272,9 @@ func (p *Packager) download(
 	}
 
 	others, err := resolver.ResolveUnlocked(ctx, unlocked)
+	if err == nil {
+		resolver.PrefetchLicenses(ctx, unlocked)
+	}
 	return lo.KeyBy(append(verified, others...), func(a maven.Artifact) maven.Coordinates { return a.Coordinates }), err
 }
 

@@ -103,9 +103,10 @@ func (l Lock) write(file string) (bool, error) {
 // inputs returns the value of [Lock.Inputs]. Every recipe key is included, unless it is explicitly excluded here.
 func (p *Project) inputs() map[string]string {
 	r := p.Recipe
-	unlocked := []string{"advisories", "image.push", "image.insecure", "tarball.out"}
+	unlocked := []string{"advisories", "image.insecure", "tarball.out"}
 	inputs := lo.PickBy(r.file.values, func(key, _ string) bool {
-		return !slices.Contains(unlocked, key) && !strings.HasPrefix(key, "accept[")
+		return !slices.Contains(unlocked, key) && !strings.HasPrefix(key, "accept[") &&
+			!strings.HasPrefix(key, "image.push")
 	})
 	for key, digest := range r.digests {
 		inputs[key] += " " + digest
@@ -117,7 +118,7 @@ func (p *Project) inputs() map[string]string {
 		inputs["advisories.date"] = p.Advisories.Date
 	}
 	if len(r.fixes()) > 0 && r.Image != nil {
-		inputs["image.name"] = r.Image.shortName()
+		inputs["image.name"] = strings.Join(r.Image.shortNames(), ",")
 	}
 
 	inputs["tool.version"] = p.Pipeline.Tool

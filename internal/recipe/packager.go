@@ -10,12 +10,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/containerd/platforms"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/image"
@@ -24,6 +27,7 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/safefs/outdir"
 	"observer-patch/internal/upstream"
+	"observer-patch/internal/upstream/cache"
 	"observer-patch/internal/upstream/versions"
 )
 
@@ -41,10 +45,13 @@ type Image struct {
 	Libs []string `yaml:"libs"`
 	// Labels are added to the image; see [image.Spec].
 	Labels map[string]string `yaml:"labels"`
+	// Files maps paths in the image to local files, and Env maps the names of environment variables to their values.
+	Files map[string]string `yaml:"files"`
+	Env   map[string]string `yaml:"env"`
 	// WithObserverctl adds observerctl to the image.
 	WithObserverctl bool `yaml:"with-observerctl"`
-	// Push is the image reference to push to, and Out is the path of the archive to write. Either may be empty.
-	Push string `yaml:"push"`
+	// Push lists the image references to push to, and Out is the path of the archive to write. Either may be empty.
+	Push Tags   `yaml:"push"`
 	Out  string `yaml:"out"`
 	// Insecure allows plain HTTP to registries.
 	Insecure bool `yaml:"insecure"`
@@ -53,9 +60,16 @@ type Image struct {
 // Registry returns the settings with which the image's registries are accessed.
 func (i Image) Registry() image.Registry { return image.Registry{Insecure: i.Insecure} }
 
-// name returns the image's reference, which is i.Push or else a local name tagged with the Kafka version.
-func (i Image) name(version string) string {
-	return cmp.Or(i.Push, "localhost/kafka-observer:"+version)
+// files reads the files to add, sorted by their paths in the image.
+func (i Image) files() (files []image.File, err error) {
+	for _, to := range slices.Sorted(maps.Keys(i.Files)) {
+		file, err := image.ReadFile(to, i.Files[to])
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, file)
+	}
+	return files, nil
 }
 
 // kafkaLayer returns the layer with upstream's distribution, or nil if i.Tarball is not set.
@@ -96,6 +110,8 @@ type Packager struct {
 	DryRun bool
 	// Overwrite lets a push replace another version, or drop a platform; see [image.Registry.CheckOverwrite].
 	Overwrite bool
+	// DigestFile, if not empty, receives the digest of the image.
+	DigestFile string
 
 	// vex is nil unless the recipe lists CVEs that its backports fix; see [libs.Options.VEX].
 	vex libs.VEX
@@ -103,12 +119,14 @@ type Packager struct {
 
 // ImageResult describes a built image, and where it was written or pushed.
 type ImageResult struct {
-	Release string                `json:"release"`
-	Name    string                `json:"name"`
-	Digest  string                `json:"digest"`
-	File    string                `json:"file,omitempty"`
-	Pushed  string                `json:"pushed,omitempty"`
-	Images  []image.PlatformImage `json:"images"`
+	Release string `json:"release"`
+	Name    string `json:"name"`
+	Digest  string `json:"digest"`
+	File    string `json:"file,omitempty"`
+	Pushed  string `json:"pushed,omitempty"`
+	// Tags lists all names under which the image was pushed. Pushed is its digest in the repository of the first.
+	Tags   []string              `json:"tags,omitempty"`
+	Images []image.PlatformImage `json:"images"`
 }
 
 // Image builds an image, and then writes and pushes it, unsigned. The errors are those of [image.Build].
@@ -116,11 +134,15 @@ func (p *Packager) Image(ctx context.Context, b *bundle.Bundle, want Image, l Li
 	if err := l.checkCovers(b); err != nil {
 		return nil, err
 	}
+	inputs := append(lo.Values(want.Files), want.Base, want.Tarball, want.SHA512)
+	if err := checkDigestFile(p.DigestFile, b.Dir, append(inputs, want.Out)...); err != nil {
+		return nil, err
+	}
 	if want.Out != "" {
 		if err := cmp.Or(checkOutsideBundle(b.Dir, want.Out), image.CheckOutput(want.Out)); err != nil {
 			return nil, err
 		}
-		if err := checkNoInput(want.Out, want.Base, want.Tarball, want.SHA512); err != nil {
+		if err := checkNoInput(want.Out, inputs...); err != nil {
 			return nil, err
 		}
 		if err := outdir.CheckWritable(want.Out); err != nil {
@@ -155,45 +177,60 @@ func (p *Packager) buildImage(
 		return nil, err
 	}
 
-	base, err := image.Open(ctx, want.Base, want.Registry(), temp)
+	spec, err := p.specOf(ctx, want, b.Statement.Predicate.BuildDefinition.External.Release, temp)
 	if err != nil {
 		return nil, err
 	}
-
-	if err := p.checkOverwriteFrom(ctx, base, want, b.Statement.Predicate.BuildDefinition.External.Release); err != nil {
-		return nil, err
-	}
-
-	spec := image.Spec{
-		Bundle:    b,
-		Base:      base,
-		Platforms: want.Platforms,
-		Libs:      want.Libs,
-		Labels:    want.Labels,
-		Supplier:  p.Supplier,
-		Tool:      p.Tool,
-		Created:   created,
-		Temp:      temp,
-		Options:   options,
-	}
-	if spec.Kafka, err = want.kafkaLayer(ctx, temp); err != nil {
-		return nil, err
-	}
-	if want.WithObserverctl {
-		if spec.ObserverctlDir, err = programDir(); err != nil {
-			return nil, fmt.Errorf("cannot find observerctl: %w", err)
-		}
-	}
+	spec.Bundle, spec.Created, spec.Options = b, created, options
 	return image.Build(ctx, spec)
 }
 
-// checkOverwrite checks the tag that an image of the Kafka version would be pushed to.
+// specOf opens the inputs of an image of a Kafka version, other than its jars, and checks that it may be pushed.
+func (p *Packager) specOf(ctx context.Context, want Image, version, temp string) (spec image.Spec, err error) {
+	spec = image.Spec{
+		Platforms: want.Platforms,
+		Libs:      want.Libs,
+		Labels:    want.Labels,
+		Env:       want.Env,
+		Supplier:  p.Supplier,
+		Tool:      p.Tool,
+		Temp:      temp,
+	}
+	if spec.Files, err = want.files(); err != nil {
+		return spec, err
+	}
+	if spec.Base, err = image.Open(ctx, want.Base, want.Registry(), temp); err != nil {
+		return spec, err
+	}
+	if err := p.checkOverwriteFrom(ctx, spec.Base, want, version); err != nil {
+		return spec, err
+	}
+	if spec.Kafka, err = want.kafkaLayer(ctx, temp); err != nil {
+		return spec, err
+	}
+	if want.WithObserverctl {
+		if spec.ObserverctlDir, err = programDir(); err != nil {
+			return spec, fmt.Errorf("cannot find observerctl: %w", err)
+		}
+	}
+	if dir, err := cache.Dir(); err == nil && outdir.CheckWritable(filepath.Join(dir, "layers")) == nil {
+		spec.CacheDir = dir // a container without a home can still build an image
+	}
+	return spec, nil
+}
+
+// checkOverwrite checks the tags that an image of the Kafka version would be pushed to.
 func (p *Packager) checkOverwrite(ctx context.Context, want Image, version string, built []platforms.Platform) error {
-	if want.Push == "" || p.Overwrite {
+	if p.Overwrite {
 		return nil
 	}
 	content := image.Content{Version: cmp.Or(want.Labels[image.VersionLabel], version), Platforms: built}
-	return want.Registry().CheckOverwrite(ctx, want.Push, content)
+	for _, tag := range want.Push {
+		if err := want.Registry().CheckOverwrite(ctx, tag, content); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkOverwriteFrom is like checkOverwrite, for the platforms that the base provides.
@@ -254,13 +291,14 @@ func (p *Packager) publishImage(ctx context.Context, built *image.Result, want I
 			return nil, err
 		}
 	}
-	if want.Push == "" {
-		return result, nil
+	for _, tag := range want.Push {
+		pushed, err := built.Push(ctx, tag, want.Registry(), nil)
+		if err != nil {
+			return nil, err
+		}
+		result.Pushed, result.Tags = cmp.Or(result.Pushed, pushed), append(result.Tags, tag)
 	}
-
-	var err error
-	result.Pushed, err = built.Push(ctx, want.Push, want.Registry(), nil)
-	return result, err
+	return result, writeDigestFile(p.DigestFile, built.Digest)
 }
 
 // Tarball writes a patched distribution. The errors are those of [archive.Build].

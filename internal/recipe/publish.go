@@ -20,7 +20,7 @@ import (
 // checkKey loads the signing key and makes a trial signature, so that a missing ssh-keygen or an unusable key is
 // reported before the build. It also refuses to push without a key if earlier releases were signed.
 func (r *releaseRun) checkKey(ctx context.Context) (err error) {
-	if r.KeyFile == "" && r.locked.Signed && !r.NoPush {
+	if r.KeyFile == "" && r.locked.Signed && !r.NoPush && !r.DryRun {
 		return r.locked.file.at("signed", errkind.Invalid.Errorf(
 			"earlier releases were signed; pass --sign KEY or --no-push, or delete this line to stop signing"))
 	}
@@ -190,33 +190,39 @@ func copyFile(from, to string) error {
 	return errors.Join(out.CloseAtomicallyReplace(), out.Cleanup())
 }
 
-func (r *releaseRun) isPublished(ctx context.Context, digest string) (bool, error) {
-	want := r.Recipe.Image
-	published, err := want.Registry().IsPublished(ctx, want.Push, digest, r.key)
+func (r *releaseRun) isPublished(ctx context.Context, tag, digest string) (bool, error) {
+	published, err := r.Recipe.Image.Registry().IsPublished(ctx, tag, digest, r.key)
 	return published, r.Recipe.file.at("image.push", err)
 }
 
-// push uploads and signs the image that this run has built.
+// push uploads and signs the image that this run has built, under each of its tags.
 func (r *releaseRun) push(ctx context.Context) error {
-	if !r.pushes() {
-		return nil
+	if r.pushes() {
+		for _, tag := range r.Recipe.Image.Push {
+			action, err := r.pushTag(ctx, tag)
+			if err != nil {
+				return err
+			}
+			r.result.Tags = append(r.result.Tags, Output{Action: action, Location: tag, Digest: r.next.Image.Digest})
+		}
+		r.result.Image = r.result.Tags[0]
 	}
-	want := r.Recipe.Image
-	r.result.Image = Output{Action: Unchanged, Location: want.Push, Digest: r.next.Image.Digest}
-	if r.image == nil {
-		return nil
-	}
+	return writeDigestFile(r.DigestFile, r.next.Image.Digest)
+}
 
-	published, err := r.isPublished(ctx, r.image.Digest)
-	if err != nil {
-		return err
+func (r *releaseRun) pushTag(ctx context.Context, tag string) (Action, error) {
+	if r.image == nil {
+		return Unchanged, nil
 	}
-	if !published {
-		r.result.Image.Action = Pushed
+	published, err := r.isPublished(ctx, tag, r.image.Digest)
+	if err != nil {
+		return "", err
 	}
 
 	// Push even if the image is already published, because the registry may lack a document that is attached to the image.
 	// Existing content is not uploaded again.
-	_, err = r.image.Push(ctx, want.Push, want.Registry(), r.key)
-	return r.Recipe.file.at("image.push", err)
+	if _, err := r.image.Push(ctx, tag, r.Recipe.Image.Registry(), r.key); err != nil || published {
+		return Unchanged, r.Recipe.file.at("image.push", err)
+	}
+	return Pushed, nil
 }

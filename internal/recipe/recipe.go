@@ -87,12 +87,46 @@ var (
 func Read(file string, matrix *versions.Matrix) (*Recipe, error) {
 	text, err := safefs.ReadStream(file, maxFileBytes)
 	if err != nil {
-		return nil, errkind.Invalid.Errorf("read the recipe: %w; 'observer-patch help recipe' shows how to write one", err)
+		return nil, errkind.Invalid.Errorf("read the recipe: %w; 'observer-patch release init' writes one", err)
 	}
+	return parse(file, text, matrix)
+}
 
-	r := &Recipe{Gradle: true, digests: map[string]string{}}
-	if r.file, err = decode(file, text, r); err != nil {
+// kafkaVariable stands for the value of the key kafka, anywhere in a recipe.
+const kafkaVariable = "${kafka}"
+
+// versionIn returns the value of kafkaVariable. The variable is replaced before the text is parsed, because YAML does
+// not allow its braces in an unquoted value within [ ] or { }.
+func versionIn(text []byte) string {
+	const invalid = "0" // checkTarget reports what is wrong
+	var r Recipe
+	_, _ = decode("", text, &r, kafkaVariable, invalid)
+	if !exactVersion.MatchString(r.Kafka) {
+		return invalid
+	}
+	return r.Kafka
+}
+
+var anyVariable = regexp.MustCompile(`\$\{[^}]*\}`)
+
+// checkVariables refuses a name or a path with another variable. Free text may contain one.
+func (r *Recipe) checkVariables() {
+	for _, key := range slices.Sorted(maps.Keys(r.file.values)) {
+		isText := strings.HasPrefix(key, "accept[") || strings.HasPrefix(key, "image.labels.") ||
+			strings.HasPrefix(key, "image.env.")
+		if found := anyVariable.FindString(key + " " + r.file.values[key]); found != "" && !isText {
+			r.file.failf(key, "unknown variable %s; a recipe has only %s", found, kafkaVariable)
+		}
+	}
+}
+
+func parse(file string, text []byte, matrix *versions.Matrix) (r *Recipe, err error) {
+	r = &Recipe{Gradle: true, digests: map[string]string{}}
+	if r.file, err = decode(file, text, r, kafkaVariable, versionIn(text)); err != nil {
 		return nil, err
+	}
+	if r.checkVariables(); r.file.err() != nil {
+		return nil, r.file.err()
 	}
 
 	r.checkJars(matrix)
@@ -259,12 +293,11 @@ func (r *Recipe) checkImage() {
 		r.file.failf("image.sha512", "requires image.tarball; set both keys or neither")
 	}
 
-	if want.Push == "" && want.Out == "" {
+	if len(want.Push) == 0 && want.Out == "" {
 		r.file.failf("image", "the image has no destination; add 'push' for a registry, or 'out' for a file")
 	}
-	if want.Push != "" {
-		r.file.check("image.push", want.Registry().CheckDestination(want.Push))
-	}
+	r.file.check("image.push", want.SetPush(want.Push))
+	r.checkAdditions()
 	if want.Out != "" {
 		r.file.check("image.out", cmp.Or(r.checkOutput(want.Out), image.CheckOutput(want.Out)))
 	}
@@ -274,6 +307,23 @@ func (r *Recipe) checkImage() {
 	for i, platform := range want.Platforms {
 		_, err := image.ParsePlatforms(platform)
 		r.file.check(fmt.Sprintf("image.platforms[%d]", i), err)
+	}
+}
+
+func (r *Recipe) checkAdditions() {
+	want := r.Image
+	for _, to := range slices.Sorted(maps.Keys(want.Files)) {
+		key := "image.files." + to
+		want.Files[to] = r.locate(want.Files[to])
+		file, err := image.ReadFile(to, want.Files[to])
+		r.file.check(key, err)
+		r.digests[key] = "sha256:" + file.SHA256
+		if file.Executable {
+			r.digests[key] += " executable"
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(want.Env)) {
+		r.file.check("image.env."+name, image.CheckVariable(name, want.Env[name]))
 	}
 }
 
@@ -344,7 +394,8 @@ func (r *Recipe) checkOutput(file string) error {
 		}
 	}
 	for key, value := range r.file.values {
-		mayBeInput := !strings.HasSuffix(key, ".out") && !strings.HasPrefix(key, "image.labels.")
+		mayBeInput := !strings.HasSuffix(key, ".out") && !strings.HasPrefix(key, "image.labels.") &&
+			!strings.HasPrefix(key, "image.env.")
 		if mayBeInput && resolved(r.locate(value)) == resolved(file) {
 			return fmt.Errorf("%s is the input %s; choose another file", file, key)
 		}

@@ -243,6 +243,11 @@ func TestSchemaDescribesTheGoType(t *testing.T) {
 	assert.True(t, matchesSchema(t, string(example)))
 }
 
+func TestTheExampleHasThePresentExporterRules(t *testing.T) {
+	assert.Equal(t, lo.Must(os.ReadFile("../../monitoring/jmx-exporter.yaml")),
+		lo.Must(os.ReadFile("../../examples/graviton/jmx-exporter.yaml")))
+}
+
 func compareSchema(t *testing.T, key string, node schemaNode, goType reflect.Type) {
 	switch kind := goType.Kind(); {
 	case goType == reflect.TypeFor[LibraryRules]() || kind == reflect.Map:

@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/deploy/archive"
 	"observer-patch/internal/deploy/image"
 	"observer-patch/internal/deploy/libs"
+	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch/anchor"
 	"observer-patch/internal/pipeline"
 	"observer-patch/internal/pipeline/bundle"
@@ -41,6 +42,10 @@ type Options struct {
 	NoPush bool
 	// Overwrite is [Packager.Overwrite].
 	Overwrite bool
+	// DryRun stops after the checks that come before the compilation.
+	DryRun bool
+	// DigestFile is [Packager.DigestFile].
+	DigestFile string
 	// KeyFile is the path of the signing key; see [image.ReadKey].
 	KeyFile string
 }
@@ -73,8 +78,10 @@ type Result struct {
 	Archive    Output              `json:"archive,omitzero"`
 	VEX        Output              `json:"vex,omitzero"`
 	Tarball    Output              `json:"tarball,omitzero"`
-	Lock       Output              `json:"lock"`
+	Lock       Output              `json:"lock,omitzero"`
 	Signed     bool                `json:"signed"`
+	// Tags has an entry for each name under which the image is pushed. Image is the first.
+	Tags []Output `json:"tags,omitempty"`
 	// Lost lists the hunks that the preceding supported version gets, but this untested version does not.
 	Lost anchor.LostHunks `json:"lostHunks,omitempty"`
 	// Changes lists the values in the lock file that this run changed.
@@ -131,16 +138,11 @@ func (p *Project) Release(ctx context.Context, options Options) (*Result, error)
 	if len(run.result.Lost) > 0 { // the result is printed only after the push
 		p.Pipeline.Log.Warn(run.result.Lost.String())
 	}
-	steps := []func(context.Context) error{
-		run.check,
-		run.checkTarballs,
-		run.checkRegistry,
-		run.provideJars,
-		run.provideImage,
-		run.provideTarball,
-		run.compareWithLock,
-		run.write,
-		run.push,
+	steps := []func(context.Context) error{run.check, run.checkTarballs, run.checkRegistry}
+	if options.DryRun {
+		steps, run.result.Signed = append(steps, run.checkInputs, run.checkPatches), false
+	} else {
+		steps = append(steps, run.provideJars, run.provideImage, run.provideTarball, run.compareWithLock, run.write, run.push)
 	}
 	for _, step := range steps {
 		if err := step(ctx); err != nil {
@@ -176,7 +178,18 @@ func (r *releaseRun) check(ctx context.Context) (err error) {
 	if err := outdir.CheckWritable(r.outputs()...); err != nil {
 		return err
 	}
-	return r.checkKey(ctx)
+	return cmp.Or(r.checkDigestFile(), r.checkKey(ctx))
+}
+
+func (r *releaseRun) checkDigestFile() error {
+	switch {
+	case r.DigestFile == "":
+		return nil
+	case r.Recipe.Image == nil:
+		return errkind.Invalid.Errorf("--digest-file needs an image, but the recipe has none; add an 'image' section")
+	}
+	return cmp.Or(checkDigestFile(r.DigestFile, r.Recipe.BundleDir(), append(r.outputs(), r.KeyFile)...),
+		errkind.Invalid.Wrap(r.Recipe.checkOutput(r.DigestFile)))
 }
 
 // outputs returns the paths that this run may write. Some may be empty.
@@ -218,8 +231,10 @@ func (r *releaseRun) checkTarballs(context.Context) error {
 func (r *releaseRun) checkRegistry(ctx context.Context) (err error) {
 	want := r.Recipe.Image
 	if r.pushes() {
-		if err := want.Registry().CheckPush(want.Push); err != nil {
-			return r.Recipe.file.at("image.push", err)
+		for _, tag := range want.Push {
+			if err := want.Registry().CheckPush(tag); err != nil {
+				return r.Recipe.file.at("image.push", err)
+			}
 		}
 		listed, _ := image.ParsePlatforms(want.Platforms...) // Read has checked them
 		if err := r.packager.checkOverwrite(ctx, *want, r.Recipe.Kafka, listed); err != nil {
@@ -256,7 +271,7 @@ func binaryDigest(platform string) string {
 }
 
 func (r *releaseRun) pushes() bool {
-	return r.Recipe.Image != nil && r.Recipe.Image.Push != "" && !r.NoPush
+	return r.Recipe.Image != nil && len(r.Recipe.Image.Push) > 0 && !r.NoPush
 }
 
 // builtRecord returns a record for the local cache. If the record is stored, this machine has built the given product
@@ -275,12 +290,14 @@ func (r *releaseRun) provideImage(ctx context.Context) error {
 	}
 
 	if r.pushes() {
-		published, err := r.isPublished(ctx, r.locked.Image.Digest)
-		if err != nil {
-			return err
-		}
-		if !published {
-			return r.buildImage(ctx)
+		for _, tag := range want.Push {
+			published, err := r.isPublished(ctx, tag, r.locked.Image.Digest)
+			if err != nil {
+				return err
+			}
+			if !published {
+				return r.buildImage(ctx)
+			}
 		}
 	}
 	r.next.Image = r.locked.Image
@@ -302,13 +319,18 @@ func (r *releaseRun) isImageCurrent() bool {
 	return true
 }
 
-func (r *releaseRun) buildImage(ctx context.Context) (err error) {
+// pinnedImage returns the recipe's image, with the digest of its base.
+func (r *releaseRun) pinnedImage() Image {
 	want := *r.Recipe.Image
 	if r.Recipe.hasRemoteBase() {
 		name, _, _ := strings.Cut(want.Base, "@")
 		want.Base = name + "@" + r.next.Image.Base
 	}
+	return want
+}
 
+func (r *releaseRun) buildImage(ctx context.Context) (err error) {
+	want := r.pinnedImage()
 	fmt.Fprintf(r.Progress, "Building the image from %s\n", want.Base)
 	epoch := r.next.Inputs[epochVariable]
 	if r.image, err = r.packager.buildImage(ctx, r.jars, want, r.Recipe.Libraries, epoch, r.temp); err != nil {

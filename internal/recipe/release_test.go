@@ -296,7 +296,7 @@ func TestARecipeGetsOnlyTheOutputsThatItNames(t *testing.T) {
 		want     string
 	}{
 		{name: "no tarball", old: "tarball:", new: "#", want: "archive image jars lock vex"},
-		{name: "no image", old: "image:", new: "#", want: "jars lock tarball"},
+		{name: "no image", old: "image:", new: "#", want: "jars lock tarball vex"},
 		{name: "no archive", old: ", out: image.tar", want: "image jars lock tarball vex"},
 		{name: "no fixed CVE", old: ", fixes: [CVE-2000-0001]", want: "archive image jars lock tarball"},
 	}

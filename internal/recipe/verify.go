@@ -1,11 +1,13 @@
 package recipe
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"strconv"
 	"strings"
 
@@ -34,6 +36,8 @@ type Verified struct {
 	Dirs []string
 	// Commands lists the default commands of the image's platforms. They are not verified.
 	Commands []string
+	// Additions are the files and variables that the image declares, and has.
+	Additions image.Additions
 	libs.Coverage
 }
 
@@ -127,9 +131,13 @@ func (v *verification) checkImages(ctx context.Context, ref string, registry ima
 			return err
 		}
 		files, err := image.Extract(ctx, img, filepath.Join(v.temp, strconv.Itoa(i)))
-		if err != nil {
+		if err := cmp.Or(err, files.AdditionsErr); err != nil {
 			return fmt.Errorf("%s: %w", platform, err)
 		}
+		if i > 0 && !reflect.DeepEqual(v.Additions, files.Additions) {
+			return errkind.Integrity.Errorf("%s has other added files or variables than %s", platform, v.Platforms[0])
+		}
+		v.Additions = files.Additions
 		if err := v.check(ctx, files.Base, files.JDK); err != nil {
 			return fmt.Errorf("%s: %w", platform, err)
 		}

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/safefs/outdir"
 	"observer-patch/internal/upstream/advisory"
 	"observer-patch/internal/upstream/cache"
+	"observer-patch/internal/upstream/maven"
 )
 
 // claims implements [libs.VEX]. It generates OpenVEX documents, which tell vulnerability scanners which CVEs the
@@ -28,7 +29,7 @@ func (p *Project) vex() libs.VEX {
 	return claims{p}
 }
 
-// vexFile returns the path of the image's OpenVEX document.
+// vexFile returns the path of the OpenVEX document.
 func (r *Recipe) vexFile() string { return r.BundleDir() + "." + libs.VEXFile }
 
 // hasVEX reports whether the VEX file on disk was generated for the image in the lock. It also returns true if the
@@ -42,10 +43,13 @@ func (r *releaseRun) hasVEX() bool {
 }
 
 func (r *releaseRun) writeVEX() error {
-	if r.packager.vex == nil || r.Recipe.Image == nil {
+	if r.packager.vex == nil {
 		return nil
 	}
 	r.result.VEX = Output{Action: Unchanged, Location: r.Recipe.vexFile()}
+	if r.Recipe.Image == nil {
+		return r.writeVEXOfJars()
+	}
 	if r.image == nil {
 		return nil
 	}
@@ -55,6 +59,23 @@ func (r *releaseRun) writeVEX() error {
 	}
 	r.result.VEX.Action = Written
 	return cache.Record{"vex", digestOf(r.image.VEX), r.image.Digest}.Store()
+}
+
+// writeVEXOfJars writes the document of a recipe without an image, which identifies the jars by their checksums.
+func (r *releaseRun) writeVEXOfJars() error {
+	var jars []bundle.Library
+	for _, file := range r.jars.Statement.Subject {
+		if artifact, version := bundle.SplitJarName(file.Name); libs.IsJar(file.Name) {
+			coordinates := maven.Coordinates{Group: bundle.KafkaGroup, Artifact: artifact, Version: version, Extension: "jar"}
+			jars = append(jars, bundle.Library{Path: file.Name, SHA256: file.Digest["sha256"], Coordinates: coordinates})
+		}
+	}
+	document, err := r.packager.vex.Document(r.jars, jars)
+	if err != nil || hasDigest(r.Recipe.vexFile(), digestOf(document)) {
+		return err
+	}
+	r.result.VEX.Action = Written
+	return outdir.WriteFile(r.Recipe.vexFile(), document)
 }
 
 func (c claims) Fixes() []string { return c.Recipe.fixes() }
@@ -69,8 +90,10 @@ func (c claims) Document(b *bundle.Bundle, jars []bundle.Library, imageDigests .
 
 	var images []string
 	for _, digest := range imageDigests {
-		url := packageurl.PackageURL{Type: packageurl.TypeOCI, Name: c.Recipe.Image.shortName(), Version: digest}
-		images = append(images, url.String())
+		for _, name := range c.Recipe.Image.shortNames() {
+			url := packageurl.PackageURL{Type: packageurl.TypeOCI, Name: name, Version: digest}
+			images = append(images, url.String())
+		}
 	}
 
 	var backports []advisory.Backport
@@ -81,10 +104,12 @@ func (c claims) Document(b *bundle.Bundle, jars []bundle.Library, imageDigests .
 	return advisory.VEX(fixedProducts(b.Statement.Subject, jars, images), backports, date)
 }
 
-// shortName returns the last element of the image's repository, which is the image's name in a package URL.
-func (i Image) shortName() string {
-	name, _, _ := strings.Cut(path.Base(i.name("")), ":")
-	return name
+// shortNames returns the last element of each of the image's repositories, which is its name in a package URL.
+func (i Image) shortNames() []string {
+	return lo.Uniq(lo.Map(append([]string{i.name("")}, i.Push...), func(tag string, _ int) string {
+		name, _, _ := strings.Cut(path.Base(tag), ":")
+		return name
+	}))
 }
 
 // fixedProducts returns the VEX products for the patched jars. A patched jar has the same Maven coordinates as the

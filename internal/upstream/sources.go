@@ -156,6 +156,22 @@ func (c *Client) LockedSources(r versions.Release, scope Scope) ([]versions.Lock
 	return append(locked, extra...), err
 }
 
+// LockedInputs returns the files that a build of the target takes from Maven. It is empty for an untested version.
+func (c *Client) LockedInputs(t versions.Target, scope Scope) (all []versions.LockedArtifact) {
+	if c.Policy != OnlyGit && c.Dir == "" {
+		all, _ = c.LockedSources(t.Release, scope)
+	}
+	uses := []string{"classpath/" + t.Scala, "scalac/" + t.Scala}
+	if scope == AllModules {
+		uses = append(uses, versions.ExtraClasspath)
+	}
+	for _, use := range uses {
+		locked, _ := c.Lock.Artifacts(t.Release.String(), use)
+		all = append(all, locked...)
+	}
+	return all
+}
+
 // fromUnlockedJars returns the sources of an untested Kafka version. They are limited to the broker's modules.
 func (c *Client) fromUnlockedJars(
 	ctx context.Context, resolver *maven.Resolver, r versions.Release, scope Scope,

@@ -36,7 +36,7 @@ type installation struct {
 	// names lists the backed-up jars in installation order. Lexical order puts core (kafka_*) after its dependencies
 	// (kafka-*).
 	names []string
-	// interrupted is set when an install or a rollback did not finish.
+	// interrupted is set when an install, an upgrade or a rollback did not finish.
 	interrupted bool
 	// superseded is the Kafka version of the backups, if another version has since replaced all of their jars.
 	superseded string
@@ -63,7 +63,7 @@ func (h *Home) loadInstallation() (*installation, error) {
 		return nil, err
 	}
 
-	installed := &installation{interrupted: len(entries) == 0}
+	installed := &installation{interrupted: len(entries) == 0 || h.isUpgrading()}
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), stagedSuffix) {
 			installed.interrupted = true

@@ -26,8 +26,13 @@ type installSet struct {
 	documents map[string][]byte
 }
 
+func (set *installSet) jar(name string) (bundleJar, bool) {
+	return lo.Find(set.jars, func(j bundleJar) bool { return j.name == name })
+}
+
 func (set *installSet) has(name string) bool {
-	return slices.ContainsFunc(set.jars, func(j bundleJar) bool { return j.name == name })
+	_, found := set.jar(name)
+	return found
 }
 
 // bundleJar is a patched jar.

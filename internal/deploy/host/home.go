@@ -3,7 +3,8 @@
 // jars, which are the unpatched jars that upstream published.
 //
 // Stock jars are backed up as hard links in libs/.observer-patch. That directory is the only installation state: a
-// patched jar with a backup counts as installed. Each jar is replaced atomically by a rename.
+// patched jar with a backup counts as installed. Each jar is replaced atomically by a rename, and upgrade.go replaces
+// all jars of a bundle at once.
 package host
 
 import (
@@ -38,6 +39,8 @@ type Home struct {
 	root *os.Root
 	// files are the potential class path entries in libs, sorted by name.
 	files []libFile
+	// readsBackupsOf lists the jars in whose place the backups are read, to see the home as it is after a rollback.
+	readsBackupsOf []string
 }
 
 // libFile is a class path entry in libs: a jar, whatever its extension, or a directory.
@@ -282,6 +285,9 @@ func (h *Home) inspect(f *libFile, use func(jar.Reader) error) error {
 
 // open opens a regular file below libs for reading. A link in libs may point anywhere, for example to an agent.
 func (h *Home) open(name string) (*os.File, error) {
+	if slices.Contains(h.readsBackupsOf, name) {
+		name = backupPath(name)
+	}
 	if info, err := h.root.Lstat(name); err == nil && info.Mode()&fs.ModeSymlink != 0 && path.Dir(name) == "." {
 		return safefs.OpenFollowing(h.path(name))
 	}

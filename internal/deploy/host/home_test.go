@@ -458,16 +458,10 @@ func TestInstallRefusals(t *testing.T) {
 			says: "is already patched (full profile, generation 1, mode kraft",
 		},
 		{
-			name: "another bundle is installed",
-			set:  both(func(s *fixture) { require.NoError(s.t, s.install()) }, bundleOf("1", "base", true)),
-			code: errkind.Refused,
-			says: "already has a patch; run 'observer-patch rollback --kafka-home ",
-		},
-		{
 			name: "a jar was changed after installation",
 			set:  both(func(s *fixture) { require.NoError(s.t, s.install()) }, with(hosttest.Core, change{"x": "y"})),
 			code: errkind.Refused,
-			says: "already has a patch; run 'observer-patch rollback --kafka-home ",
+			says: "was changed or removed since the patch was installed",
 		},
 		{
 			name: "the jar is a symbolic link",

@@ -66,21 +66,55 @@ func (h *Home) begin(
 		return nil, nil, nil, fmt.Errorf("lock %s: %w", h.Dir, err)
 	}
 
-	installed, err = h.inspectLocked()
+	op := &operation{Home: h, Options: options, ctx: ctx}
+	installed, err = op.inspectLocked()
 	if err != nil {
 		return nil, nil, nil, errors.Join(err, lock.Unlock())
 	}
-	return &operation{Home: h, Options: options, ctx: ctx}, installed, lock.Unlock, nil
+	return op, installed, lock.Unlock, nil
 }
 
-func (h *Home) inspectLocked() (*installation, error) {
-	if err := h.checkPermissions(); err != nil {
+func (op *operation) inspectLocked() (*installation, error) {
+	if err := op.checkPermissions(); err != nil {
 		return nil, err
 	}
-	if err := h.scan(); err != nil {
+	if op.isUpgrading() && !op.DryRun {
+		op.Log.Warn("an upgrade was interrupted; cleaning up after it first")
+		if err := op.settle(); err != nil {
+			return nil, err
+		}
+	}
+	if err := op.scan(); err != nil {
 		return nil, err
 	}
-	return h.loadInstallation()
+	return op.loadInstallation()
+}
+
+// steps are changes of the file system, between which a run can be interrupted.
+type steps []step
+
+type step struct {
+	what string
+	do   func() error
+}
+
+func (s *steps) add(what string, do func() error) { *s = append(*s, step{what: what, do: do}) }
+
+func (op *operation) runSteps(all steps) error {
+	for _, s := range all {
+		if err := op.step(s.what); err != nil {
+			return err
+		}
+		if err := s.do(); err != nil {
+			return fmt.Errorf("%s: %w", s.what, err)
+		}
+	}
+	return nil
+}
+
+// unstoppable returns an operation that cleans up after op, and ignores cancellation.
+func (op *operation) unstoppable() *operation {
+	return &operation{Home: op.Home, ctx: context.WithoutCancel(op.ctx)}
 }
 
 func (op *operation) step(what string) error {
@@ -93,9 +127,9 @@ func (op *operation) step(what string) error {
 	return nil
 }
 
-// Install replaces the home's stock (unpatched) jars with the patched jars of b, and says so in the home's NOTICE. It
-// rolls back on failure, and is idempotent. A home that is incompatible, in use or owned by another user is left
-// unchanged, with an [errkind.Refused] error.
+// Install replaces the home's stock (unpatched) jars, or those of an earlier bundle, with the patched jars of b, and
+// says so in the home's NOTICE. It rolls back on failure, and is idempotent. A home that is incompatible, in use or
+// owned by another user is left unchanged, with an [errkind.Refused] error.
 func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (jars []Jar, err error) {
 	if b.Statement.Predicate.BuildDefinition.External.NeedsLibraries {
 		return nil, refusef("the recipe of %s also replaces libraries, which install would leave as they are; "+
@@ -125,7 +159,10 @@ func (h *Home) Install(ctx context.Context, b *bundle.Bundle, options Options) (
 		}
 	case !before.interrupted:
 		op.warnOfSmallerProfile(b, op.installedProfile())
-		return op.checkSameBundle(set, before)
+		if jars := op.sameJars(set, before); jars != nil {
+			return jars, cmp.Or(op.checkOtherBundles(set), op.checkDocuments())
+		}
+		return op.upgrade(b, set, before)
 	default:
 		if err := op.undoInterrupted(set, before); err != nil {
 			return nil, err
@@ -197,22 +234,16 @@ func (op *operation) undoInterrupted(set *installSet, interrupted *installation)
 	return op.scan()
 }
 
-// checkSameBundle succeeds if the existing installation is the same bundle, and refuses otherwise.
-func (op *operation) checkSameBundle(set *installSet, before *installation) ([]Jar, error) {
-	var jars []Jar
+// sameJars returns nil unless exactly the jars of set are installed.
+func (op *operation) sameJars(set *installSet, before *installation) (jars []Jar) {
 	for _, j := range set.jars {
 		now, err := op.digest(j.name)
-		sameJars := len(before.names) == len(set.jars) && slices.Contains(before.names, j.name)
-		if err != nil || now != j.sha256 || !sameJars {
-			return nil, refusef("%s already has a patch; run %s first", op.Libs, op.rollbackCommand())
+		if err != nil || now != j.sha256 || len(before.names) != len(set.jars) || !slices.Contains(before.names, j.name) {
+			return nil
 		}
 		jars = append(jars, Jar{Name: j.name, Action: "installed already", Before: now, After: now})
 	}
-
-	if err := cmp.Or(op.checkOtherBundles(set), op.checkDocuments()); err != nil {
-		return nil, err
-	}
-	return jars, nil
+	return jars
 }
 
 // checkRunning refuses a home that is in use, unless WhileRunning is set.
@@ -247,7 +278,7 @@ func (op *operation) replace(set *installSet, jars []Jar) error {
 
 // undo rolls back a failed installation. It ignores cancellation.
 func (op *operation) undo() error {
-	unstoppable := &operation{Home: op.Home, ctx: context.WithoutCancel(op.ctx)}
+	unstoppable := op.unstoppable()
 	if err := unstoppable.scan(); err != nil {
 		return err
 	}
@@ -260,19 +291,14 @@ func (op *operation) undo() error {
 
 // replaceSteps performs the installation. It changes libs only after all backups and new jars are synced to disk.
 func (op *operation) replaceSteps(set *installSet, jars []Jar) error {
-	type step struct {
-		what string
-		do   func() error
-	}
-	var steps []step
-	add := func(what string, do func() error) { steps = append(steps, step{what: what, do: do}) }
-
-	add("create the backup directory", op.createBackupDir)
+	var all steps
+	add := all.add
+	add("create the backup directory", func() error { return op.mkdir(backupDir) })
 	for _, j := range jars {
 		add("keep "+j.Name, func() error { return op.backUp(j) })
 	}
 	for i, j := range jars {
-		add("write "+j.Name, func() error { return op.stage(j.Name, set.jars[i].content) })
+		add("write "+j.Name, func() error { return op.stage(j.Name, backupPath(j.Name)+stagedSuffix, set.jars[i].content) })
 	}
 	add("sync", func() error { return errors.Join(syncDir(op.root, backupDir), syncDir(op.root, ".")) })
 	add("write the license documents", func() error { return op.writeDocuments(set.documents) })
@@ -282,22 +308,17 @@ func (op *operation) replaceSteps(set *installSet, jars []Jar) error {
 		add("install "+j.Name, func() error { return op.activate(j.Name) })
 	}
 
-	for _, s := range steps {
-		if err := op.step(s.what); err != nil {
-			return err
-		}
-		if err := s.do(); err != nil {
-			return fmt.Errorf("%s: %w", s.what, err)
-		}
+	if err := op.runSteps(all); err != nil {
+		return err
 	}
 	return syncDir(op.root, backupDir)
 }
 
-func (op *operation) createBackupDir() error {
-	if err := op.root.Mkdir(backupDir, 0o755); err != nil {
+func (op *operation) mkdir(name string) error {
+	if err := op.root.Mkdir(name, 0o755); err != nil {
 		return err
 	}
-	return op.root.Chmod(backupDir, 0o755) // override the umask: doctor may run as another user
+	return op.root.Chmod(name, 0o755) // override the umask: doctor and the broker may run as other users
 }
 
 // activate renames a staged jar into libs.
@@ -320,14 +341,14 @@ func (op *operation) backUp(j Jar) error {
 	return err
 }
 
-// stage writes a patched jar next to its backup, with the same mode and group.
-func (op *operation) stage(name string, content []byte) (err error) {
+// stage writes a patched jar to the path "to", with the mode and the group of its backup.
+func (op *operation) stage(name, to string, content []byte) (err error) {
 	stock, err := op.root.Lstat(backupPath(name))
 	if err != nil {
 		return err
 	}
 
-	f, err := op.root.OpenFile(backupPath(name)+stagedSuffix, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	f, err := op.root.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err
 	}

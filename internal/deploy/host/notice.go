@@ -79,16 +79,16 @@ func (h *Home) writeDocuments(documents map[string][]byte) error {
 		return err
 	}
 	for name, content := range documents {
-		if err := h.writeText(documentPath(name), content); err != nil {
+		if err := writeText(h.home, documentPath(name), content); err != nil {
 			return err
 		}
 	}
-	return errors.Join(h.writeText(stagedNotice, documents[bundle.NoticeFile]), syncDir(h.home, bundle.DocumentsDir))
+	return errors.Join(writeText(h.home, stagedNotice, documents[bundle.NoticeFile]), syncDir(h.home, bundle.DocumentsDir))
 }
 
-// writeText writes a file in the home that everybody can read, regardless of the umask.
-func (h *Home) writeText(name string, content []byte) error {
-	f, err := h.home.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+// writeText writes a file that everybody can read, regardless of the umask.
+func writeText(root *os.Root, name string, content []byte) error {
+	f, err := root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,7 @@ func (h *Home) restoreNotice() error {
 	}
 
 	_, noBackup := h.home.Lstat(stockNotice)
-	rest := bundle.WithoutExtension(bytes.Replace(current, bytes.TrimPrefix(installed, stock), nil, 1))
+	rest := withoutOurNotice(current, stock, installed)
 	isUnedited := current == nil || bytes.Equal(rest, stock)
 	switch {
 	case isUnedited && noBackup == nil:
@@ -124,7 +124,7 @@ func (h *Home) restoreNotice() error {
 	case isUnedited:
 		return h.home.Remove(bundle.NoticeFile)
 	default:
-		if err := h.writeText(stagedNotice, rest); err != nil {
+		if err := writeText(h.home, stagedNotice, rest); err != nil {
 			return err
 		}
 		if err := h.activateNotice(); err != nil {
@@ -132,6 +132,11 @@ func (h *Home) restoreNotice() error {
 		}
 	}
 	return ignoreMissing(h.home.Remove(stockNotice))
+}
+
+// withoutOurNotice returns the current NOTICE without the text by which the installed one extends the stock one.
+func withoutOurNotice(current, stock, installed []byte) []byte {
+	return bundle.WithoutExtension(bytes.Replace(current, bytes.TrimPrefix(installed, stock), nil, 1))
 }
 
 // removeDocuments removes [bundle.DocumentsDir], except for any file that somebody else has added.

@@ -6,8 +6,8 @@ import (
 	"observer-patch/internal/pipeline/bundle"
 )
 
-// The default profile is the minimal one, so it is easy to replace the full profile by accident. A rollback lies
-// between two installations, and must leave exactly the stock files. It therefore records the profile that it removes
+// The default profile is the minimal one, so it is easy to replace the full profile by accident. A rollback can lie
+// between two installations, and must leave exactly the stock files. The profile that is removed is therefore recorded
 // in an extended attribute of the libs directory. On a file system without those, the change goes unnoticed here.
 const formerProfileAttribute = "user.observer-patch.former-profile"
 

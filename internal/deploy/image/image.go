@@ -12,9 +12,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/empty"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
 	"github.com/samber/lo"
 
@@ -49,6 +51,9 @@ type Spec struct {
 	ObserverctlDir string
 	// Labels are added to the image, and replace any others with the same key. Each must pass [CheckLabel].
 	Labels map[string]string
+	// Files and Env are added to the image. Each variable must pass [CheckVariable].
+	Files []File
+	Env   map[string]string
 	// Supplier replaces the supplier in the bundle's SBOM, unless it is empty.
 	Supplier string
 	// Created is the creation time of the image. If it is zero, the image keeps the time of its base.
@@ -57,6 +62,8 @@ type Spec struct {
 	Tool string
 	// Temp is a scratch directory that must outlive the Result.
 	Temp string
+	// CacheDir, if not empty, keeps the layers of the base and of the result for later builds.
+	CacheDir string
 	libs.Options
 }
 
@@ -84,6 +91,9 @@ type PlatformImage struct {
 	Binary string `json:"program,omitempty"`
 	// BinarySHA256 is the hex digest of that binary.
 	BinarySHA256 string `json:"programSha256,omitempty"`
+	Additions
+	// Reused is set if this machine has built the same image before, and has taken its layer from the cache.
+	Reused bool `json:"reused,omitempty"`
 	// Documents is the digest of the attachment (OCI referrer) that contains all documents of this image.
 	Documents string `json:"documents"`
 	// Unattached lists the media types of the attachments that the registry rejected. [Result.Push] sets it.
@@ -117,12 +127,15 @@ type Result struct {
 // [errkind.Refused] if the base fails [libs.NewPlan] or, for arm64, [libs.Plan.CheckARM64]. Each image must pass
 // [libs.Base.Verify].
 func Build(ctx context.Context, s Spec) (*Result, error) {
-	bases, err := s.Base.SelectPlatforms(s.Platforms)
+	bases, err := s.platformBases(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	labels := lo.Assign(bundleLabels(s.Bundle.Statement), s.Labels)
+	if err := s.additions().label(labels); err != nil {
+		return nil, err
+	}
 	if s.VEX != nil {
 		// This label makes the image digest depend on the list of fixed CVEs. If a CVE is removed from the list, the old VEX
 		// document therefore does not stay attached to the new image.
@@ -130,11 +143,12 @@ func Build(ctx context.Context, s Spec) (*Result, error) {
 	}
 
 	r := &Result{Release: s.Bundle.Statement.Predicate.BuildDefinition.External.Release}
-	for n, base := range bases {
-		temp := filepath.Join(s.Temp, fmt.Sprint("platform-", n))
-		if err := s.buildPlatform(ctx, r, labels, base, temp); err != nil {
+	for _, base := range bases {
+		img, report, err := s.buildPlatform(ctx, base, labels)
+		if err != nil {
 			return nil, err
 		}
+		r.images, r.Images = append(r.images, img), append(r.Images, report)
 		if err := s.attach(r); err != nil {
 			return nil, err
 		}
@@ -152,93 +166,45 @@ func Build(ctx context.Context, s Spec) (*Result, error) {
 	return r, s.addVEX(r)
 }
 
-// buildPlatform adds the image for one platform to r.
-func (s Spec) buildPlatform(
-	ctx context.Context, r *Result, labels map[string]string, base v1.Image, temp string,
-) error {
-	platform, err := Platform(base)
-	if err != nil {
-		return err
-	}
-	digest, err := base.Digest()
-	if err != nil {
-		return fmt.Errorf("digest of the base image: %w", err)
-	}
-	if s.Base.Name != "" {
-		if base, err = Download(ctx, base, filepath.Join(temp, "base")); err != nil {
-			return err
+// jarDirs returns the directories in which the given jars are replaced, and any others that have them.
+func (s Spec) jarDirs(files tartree.Tree, jars []string) (dirs, others []string, err error) {
+	dirs = s.Libs
+	if len(dirs) == 0 {
+		dirs = []string{""}
+		if dirs[0], others, err = brokerLibs(files, jars); err != nil {
+			return nil, nil, err
 		}
 	}
-
-	defer os.RemoveAll(filepath.Join(temp, filesDir))
-	files, err := unpack(ctx, base, filepath.Join(temp, filesDir))
-	if err != nil {
-		return fmt.Errorf("%s: base image: %w", platform, err)
-	}
-	defer files.Close()
-
-	if s.Kafka != nil {
-		if base, err = s.Kafka.appendTo(ctx, base, files, s.Created); err != nil {
-			return fmt.Errorf("%s: %w", platform, err)
-		}
-	}
-
-	report := PlatformImage{Platform: platform, Base: digest.String(), Removed: []string{}, Unchanged: []string{}}
-	report.documents = lo.PickBy(s.Bundle.Files, isInherited)
-	top, err := s.buildLayer(ctx, &report, base, files, temp)
-	if err != nil {
-		return fmt.Errorf("%s: %w", platform, err)
-	}
-	labels = maps.Clone(labels)
-	labels["org.opencontainers.image.base.digest"] = report.Base
-	if s.Base.Name != "" {
-		labels["org.opencontainers.image.base.name"] = s.Base.Name
-	}
-	img, err := assemble(base, top, labels, s.Created)
-	if err != nil {
-		return err
-	}
-	if digest, err = img.Digest(); err != nil {
-		return err
-	}
-	report.Digest = digest.String()
-	r.Images = append(r.Images, report)
-	r.images = append(r.images, img)
-	return nil
+	dirs = lo.Map(dirs, func(dir string, _ int) string { return files.Resolve(dir) })
+	slices.Sort(dirs)
+	return slices.Compact(dirs), others, nil
 }
 
 // buildLayer returns the layer that replaces the jars among the base's files, and verifies the result.
 func (s Spec) buildLayer(
 	ctx context.Context, report *PlatformImage, base v1.Image, files *tartree.Stack, temp string,
 ) (v1.Layer, error) {
-	config, err := base.ConfigFile()
+	config, err := s.configOf(base)
 	if err != nil {
 		return nil, err
 	}
 
 	below := files.Tree
 	var changed []string
-	for _, name := range slices.Sorted(maps.Keys(s.Bundle.Files)) {
-		if path.Ext(name) == ".jar" {
-			changed = append(changed, name)
+	for _, file := range slices.Sorted(maps.Keys(s.Bundle.Files)) {
+		if path.Ext(file) == ".jar" {
+			changed = append(changed, file)
 		}
 	}
 
-	directories := s.Libs
-	if len(directories) == 0 {
-		dir, others, err := brokerLibs(below, changed)
-		if err != nil {
-			return nil, err
-		}
-		directories = []string{dir}
-		for _, other := range others {
-			report.Unchanged = append(report.Unchanged, "/"+other)
-		}
+	dirs, others, err := s.jarDirs(below, changed)
+	if err != nil {
+		return nil, err
 	}
-
-	directories = lo.Map(directories, func(dir string, _ int) string { return below.Resolve(dir) })
-	slices.Sort(directories)
-	unpatched, err := extractJars(files, config.Config, slices.Compact(directories), filepath.Join(temp, filesDir))
+	for _, other := range others {
+		report.Unchanged = append(report.Unchanged, "/"+other)
+	}
+	unpatched, err := extractJars(files, config.Config, dirs, filepath.Join(temp, filesDir))
 	if err != nil {
 		return nil, err
 	}
@@ -261,6 +227,10 @@ func (s Spec) buildLayer(
 	replaceCDSArchives(top, report, stale, config.Config)
 	checkLibc(below, unpatched.Dirs, report)
 	if err := s.addObserverctl(top, report); err != nil {
+		return nil, err
+	}
+
+	if err := s.addFiles(top, dirs); err != nil {
 		return nil, err
 	}
 
@@ -331,26 +301,44 @@ func (s Spec) replaceJars(
 	return checkJava(files, unpatched.Env, slices.Concat(plan.Kafka, plan.Libraries), report)
 }
 
+// configOf returns a copy of the base's configuration, with the user's variables.
+func (s Spec) configOf(base v1.Image) (*v1.ConfigFile, error) {
+	config, err := base.ConfigFile()
+	if err != nil {
+		return nil, fmt.Errorf("configuration of the base: %w", err)
+	}
+	config = config.DeepCopy()
+	config.Config.Env = withEnv(config.Config.Env, s.Env)
+	return config, nil
+}
+
+// mountable lets a registry that has the base take a layer from there, instead of an upload.
+func (s Spec) mountable(layer v1.Layer) v1.Layer {
+	from, err := name.ParseReference(s.Base.Name)
+	if err != nil {
+		return layer
+	}
+	return &remote.MountableLayer{Layer: layer, Reference: from}
+}
+
 // assemble appends top to base, converts to OCI media types, and replaces the base's descriptive labels.
-func assemble(base v1.Image, top v1.Layer, labels map[string]string, created time.Time) (v1.Image, error) {
+func (s Spec) assemble(base v1.Image, top v1.Layer, labels map[string]string) (v1.Image, error) {
 	below, err := base.Layers()
 	if err != nil {
 		return nil, fmt.Errorf("layers of the base: %w", err)
 	}
 
-	baseConfig, err := base.ConfigFile()
+	config, err := s.configOf(base)
 	if err != nil {
-		return nil, fmt.Errorf("configuration of the base: %w", err)
+		return nil, err
 	}
-
-	config := baseConfig.DeepCopy()
-	if !created.IsZero() {
-		config.Created = v1.Time{Time: created}
+	if !s.Created.IsZero() {
+		config.Created = v1.Time{Time: s.Created}
 	}
 
 	var all []mutate.Addendum
 	for n, l := range below {
-		all = append(all, mutate.Addendum{Layer: baseLayer{Layer: l, content: baseConfig.RootFS.DiffIDs[n]}})
+		all = append(all, mutate.Addendum{Layer: s.mountable(baseLayer{Layer: l, content: config.RootFS.DiffIDs[n]})})
 	}
 
 	all = append(all, mutate.Addendum{Layer: top})

@@ -84,19 +84,23 @@ func NewKafkaLayer(ctx context.Context, tarball, sha512, temp string) (*KafkaLay
 	return &KafkaLayer{layer: layer, sha512: unpatched.SHA512}, err
 }
 
-// appendTo appends the layer to the image jre and to its unpacked files, and returns a runnable image with unpatched
-// Kafka. It refuses a base that already contains Kafka, or that cannot run Kafka's scripts.
-func (k *KafkaLayer) appendTo(
-	ctx context.Context, jre v1.Image, files *tartree.Stack, created time.Time,
-) (v1.Image, error) {
+// unpackOnto adds the layer to the files of the image jre. It refuses a base that already contains Kafka, or that
+// cannot run Kafka's scripts.
+func (k *KafkaLayer) unpackOnto(ctx context.Context, jre v1.Image, files *tartree.Stack) error {
 	file, err := jre.ConfigFile()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := checkJRE(files.Tree, file.Config.Env); err != nil {
-		return nil, err
+		return err
 	}
-	if err := applyLayer(ctx, files, k.layer); err != nil {
+	return applyLayer(ctx, files, k.layer)
+}
+
+// appendTo appends the layer to the image jre, and returns a runnable image with unpatched Kafka.
+func (k *KafkaLayer) appendTo(jre v1.Image, created time.Time) (v1.Image, error) {
+	file, err := jre.ConfigFile()
+	if err != nil {
 		return nil, err
 	}
 

@@ -62,6 +62,9 @@ type Extracted struct {
 	JDK string
 	// Command is the image's entry point, followed by its default arguments.
 	Command []string
+	// Additions are those that the image declares. AdditionsErr is set if it does not have exactly these.
+	Additions    Additions
+	AdditionsErr error
 }
 
 // Extract copies the jars of an image into temp, and finds the directories from which its brokers load them.
@@ -87,8 +90,10 @@ func Extract(ctx context.Context, img v1.Image, temp string) (Extracted, error) 
 	}
 
 	config := file.Config
-	base, err := extractJars(files, config, slices.Compact(dirs), temp)
-	return Extracted{Base: base, JDK: config.Labels[jdkLabel], Command: slices.Concat(config.Entrypoint, config.Cmd)}, err
+	found := Extracted{JDK: config.Labels[jdkLabel], Command: slices.Concat(config.Entrypoint, config.Cmd)}
+	found.Additions, found.AdditionsErr = checkAdditions(files, config)
+	found.Base, err = extractJars(files, config, slices.Compact(dirs), temp)
+	return found, err
 }
 
 // staleCDSArchives returns the class data sharing archives that reference a changed jar.

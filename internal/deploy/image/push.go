@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/partial"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/types"
+	"github.com/samber/lo"
 )
 
 // Push uploads the images and their attachments, such as the SBOM, to ref, and returns the digest reference. If the
@@ -149,12 +150,12 @@ func isRejected(err error) bool {
 const vexAdvice = "give your scanner the .openvex.json file instead"
 
 func (p *PlatformImage) recordRejection(mediaType string, err error, advice string) {
-	p.Unattached = append(p.Unattached, mediaType)
+	p.Unattached = lo.Union(p.Unattached, []string{mediaType})
 	p.warnf("the registry rejected the attachment %s (%v); %s", mediaType, err, advice)
 }
 
 func (p *PlatformImage) warnf(format string, args ...any) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+	p.Warnings = lo.Union(p.Warnings, []string{fmt.Sprintf(format, args...)})
 }
 
 // pushReferrers makes the attachments of subject discoverable. If the registry does not list them as referrers, it adds

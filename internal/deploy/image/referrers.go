@@ -54,9 +54,6 @@ func (s Spec) attach(r *Result) error {
 	}
 	// A subject descriptor carries only media type, size and digest.
 	subject := v1.Descriptor{MediaType: d.MediaType, Size: d.Size, Digest: d.Digest}
-	if err := s.describe(report, subject.Digest); err != nil {
-		return err
-	}
 
 	referrers := []referrer{
 		{artifactType: SBOMType, names: []string{bundle.SBOMFile}},
@@ -93,6 +90,8 @@ func (s Spec) describe(report *PlatformImage, digest v1.Hash) (err error) {
 		Scope:        sbomScope,
 		Jars:         report.inventory,
 		Replacements: report.Replacements,
+		Files:        report.Files,
+		Env:          report.Env,
 		Created:      s.Created,
 		Supplier:     s.Supplier,
 	})
@@ -183,6 +182,11 @@ func (s Spec) provenance(subject v1.Hash, report PlatformImage) ([]byte, error) 
 			Name:   "observerctl",
 			Digest: map[string]string{"sha256": report.BinarySHA256},
 		})
+	}
+
+	for _, f := range s.Files {
+		definition.ResolvedDependencies = append(definition.ResolvedDependencies,
+			bundle.Resource{Name: f.Path, Digest: map[string]string{"sha256": f.SHA256}})
 	}
 
 	statement.Subject = []bundle.Resource{{Name: Title, Digest: map[string]string{subject.Algorithm: subject.Hex}}}

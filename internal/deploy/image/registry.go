@@ -6,8 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
 	"regexp"
 	"strings"
@@ -15,12 +13,8 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
-	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/empty"
-	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
 	"github.com/google/go-containerregistry/pkg/v1/remote/transport"
-	"golang.org/x/net/http2"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/stall"
@@ -161,38 +155,4 @@ func withAdvice(err error) error {
 		return fmt.Errorf("%w; log in with 'docker login', or set REGISTRY_AUTH_FILE to Podman's auth.json", err)
 	}
 	return err
-}
-
-// Download caches a remote image in dir, because each layer is read several times. If a layer's download breaks, it
-// starts that layer again.
-func Download(ctx context.Context, img v1.Image, dir string) (v1.Image, error) {
-	digest, err := img.Digest()
-	if err != nil {
-		return nil, err
-	}
-
-	to, err := layout.Write(dir, empty.Index)
-	if err != nil {
-		return nil, err
-	}
-	for pauses := backoff; ; {
-		err := to.AppendImage(img)
-		if err == nil {
-			return to.Image(digest)
-		}
-		if !isBroken(err) || pauses.Steps <= 1 {
-			return nil, fmt.Errorf("download the base image: %w", withAdvice(err))
-		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(pauses.Step()):
-		}
-	}
-}
-
-// isBroken reports whether a connection has ended in the middle of a response.
-func isBroken(err error) bool {
-	failed, ok := errors.AsType[*net.OpError](err)
-	return errors.Is(err, io.ErrUnexpectedEOF) || errors.As(err, &http2.StreamError{}) || ok && failed.Op == "read"
 }

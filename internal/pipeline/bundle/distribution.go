@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -29,6 +30,8 @@ type Distribution struct {
 	// Jars lists the jars in the patched image or tarball.
 	Jars         []Library
 	Replacements []Replacement
+	// Files maps the paths of other added files to hex SHA-256 digests. Env holds the added environment variables.
+	Files, Env map[string]string
 	// Created replaces the time of the bundle's SBOM, unless it is zero.
 	Created time.Time
 	// Supplier replaces the supplier in the bundle's SBOM, unless it is empty.
@@ -85,6 +88,9 @@ func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed [
 
 	const ref = "distribution"
 	identity := fmt.Appendln(nil, bom.SerialNumber, d.Base, d.Jars)
+	if len(d.Files)+len(d.Env) > 0 {
+		identity = fmt.Appendln(identity, d.Files, d.Env)
+	}
 	bom.SerialNumber = uuid.NewHash(sha256.New(), uuid.Nil, identity, 8).URN()
 	bom.Metadata = cmp.Or(bom.Metadata, &cdx.Metadata{})
 	bom.Metadata.Timestamp = cmp.Or(FormatTime(d.Created), bom.Metadata.Timestamp)
@@ -95,6 +101,11 @@ func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed [
 		Version:     b.Statement.Predicate.BuildDefinition.External.Release,
 		Description: d.Scope + " " + undeclaredScope,
 		Properties:  &[]cdx.Property{{Name: "observer-patch:base", Value: d.Base}},
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(d.Env)) {
+		properties := bom.Metadata.Component.Properties
+		*properties = append(*properties, cdx.Property{Name: "observer-patch:env:" + name, Value: d.Env[name]})
 	}
 
 	bom.Compositions = &[]cdx.Composition{
@@ -126,6 +137,10 @@ func (b *Bundle) DistributionSBOM(d Distribution) (document []byte, unlicensed [
 	unlicensed = lo.FilterMap(parts, func(c cdx.Component, _ int) (string, bool) {
 		return c.BOMRef, c.Licenses == nil && !IsPartOfJDK(c.BOMRef)
 	})
+	for _, name := range slices.Sorted(maps.Keys(d.Files)) {
+		hashes := &[]cdx.Hash{{Algorithm: cdx.HashAlgoSHA256, Value: d.Files[name]}}
+		parts = append(parts, cdx.Component{BOMRef: name, Type: cdx.ComponentTypeFile, Name: name, Hashes: hashes})
+	}
 	document, err = encodeSBOM(bom, cmp.Or(d.Supplier, b.Statement.Predicate.BuildDefinition.External.Supplier))
 	return document, unlicensed, err
 }

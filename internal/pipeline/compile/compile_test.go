@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/patch"
+	"observer-patch/internal/upstream/cache"
 	"observer-patch/test/framework/maventest"
 	"observer-patch/test/framework/tier"
 )
@@ -55,14 +56,15 @@ func TestCacheIsKeyedByUnit(t *testing.T) {
 	server, err := Start(t.Context(), maventest.JDK(t), nil)
 	require.NoError(t, err)
 	t.Cleanup(func() { _, _ = server.Stop() })
-	dir := filepath.Join(t.TempDir(), "kept")
+	dir := t.TempDir()
+	t.Setenv(cache.Variable, dir)
 	compile := func(u Unit) Output {
-		out, err := server.compileCached(t.Context(), dir, u)
+		out, err := server.compileCached(t.Context(), u)
 		require.NoError(t, err)
 		return out
 	}
 	files := func() (paths []string) {
-		paths, err := filepath.Glob(dir + "/*")
+		paths, err := filepath.Glob(dir + "/records/*")
 		require.NoError(t, err)
 		return paths
 	}
@@ -88,13 +90,15 @@ func TestCacheIsKeyedByUnit(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, content, after, "a damaged file is written again")
 
-	out, err := server.compileCached(t.Context(), filepath.Join(kept, "no directory"), job)
+	t.Setenv(cache.Variable, filepath.Join(kept, "no directory"))
+	out, err := server.compileCached(t.Context(), job)
 	require.NoError(t, err, "an unwritable cache must not fail the compilation")
 	assert.Equal(t, want, out)
 
 	// After the compiler has stopped, a result can only come from the cache.
 	_, err = server.Stop()
 	require.NoError(t, err)
+	t.Setenv(cache.Variable, dir)
 	assert.Equal(t, want, compile(job))
 }
 

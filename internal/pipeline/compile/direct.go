@@ -44,9 +44,9 @@ type Inputs struct {
 	// SkipUnpatched skips compiling the unpatched files. The build then cannot be verified, and only warnings on patched
 	// lines count as new.
 	SkipUnpatched bool
-	// CacheDir caches the unpatched output; empty disables caching. The directory must be trusted, because a forged entry
-	// can hide a difference between the sources and the published jars.
-	CacheDir string
+	// ReuseUnpatched caches the unpatched output. The cache must be trusted, because a forged entry can hide a
+	// difference between the sources and the published jars.
+	ReuseUnpatched bool
 	// Log receives debug messages. It may be nil.
 	Log *slog.Logger
 }
@@ -141,7 +141,11 @@ func (in Inputs) compileUnpatched(ctx context.Context, server *Server, m *Module
 		return err
 	}
 	in.debug("compile unpatched " + m.Name)
-	if *m.Unpatched, err = server.compileCached(ctx, in.CacheDir, u); err != nil {
+	run := server.Compile
+	if in.ReuseUnpatched {
+		run = server.compileCached
+	}
+	if *m.Unpatched, err = run(ctx, u); err != nil {
 		return fmt.Errorf("unpatched: %w", err)
 	}
 	return nil

@@ -76,6 +76,17 @@ func (c *Compiler) Launcher() string {
 	return launchers[len(launchers)-1].path
 }
 
+// Installations describes each Gradle that could run the build, by its path and its version or modification time.
+func (c *Compiler) Installations() []string {
+	launchers, _ := c.launchers() // Compile reports this error
+	return lo.Map(launchers, func(l launcher, _ int) string {
+		if info, err := os.Stat(l.path); err == nil && l.version == "" {
+			return fmt.Sprintln(l.path, info.ModTime().UnixNano())
+		}
+		return fmt.Sprintln(l.path, l.version)
+	})
+}
+
 // launchers returns the commands that could start Gradle, in order of preference. The list may be empty.
 func (c *Compiler) launchers() ([]launcher, error) {
 	if c.Path != "" {

@@ -141,9 +141,12 @@ func copyTo(out io.Writer, path string, k Key) error {
 		return err
 	}
 	defer f.Close()
+	return copyStream(out, f, path, k)
+}
 
+func copyStream(out io.Writer, in io.Reader, path string, k Key) error {
 	h := sha256.New()
-	size, err := io.Copy(io.MultiWriter(out, h), f)
+	size, err := io.Copy(io.MultiWriter(out, h), in)
 	if err != nil {
 		return fmt.Errorf("copy %s: %w", path, err)
 	}
@@ -156,6 +159,15 @@ func copyTo(out io.Writer, path string, k Key) error {
 // Put copies the file src into the cache and returns its new path. If src does not match k, it returns a
 // [*MismatchError] and leaves the cache unchanged.
 func (c *Cache) Put(k Key, src string) (string, error) {
+	return c.put(k, func(out io.Writer) error { return copyTo(out, src, k) })
+}
+
+// PutStream is like [Cache.Put] for a stream.
+func (c *Cache) PutStream(k Key, in io.Reader) (string, error) {
+	return c.put(k, func(out io.Writer) error { return copyStream(out, in, k.Name, k) })
+}
+
+func (c *Cache) put(k Key, write func(io.Writer) error) (string, error) {
 	path, err := c.path(k)
 	if err != nil {
 		return "", err
@@ -168,7 +180,7 @@ func (c *Cache) Put(k Key, src string) (string, error) {
 	}
 	defer func() { _ = out.Cleanup() }() // does nothing after the rename
 
-	if err := copyTo(out, src, k); err != nil {
+	if err := write(out); err != nil {
 		return "", err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {

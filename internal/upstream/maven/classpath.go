@@ -49,7 +49,9 @@ func newProject(name string) project {
 
 // resolveClasspaths returns the class path of each project, by name. One mvn run resolves them as separate modules, so
 // dependency mediation never crosses projects.
-func resolveClasspaths(ctx context.Context, dir string, projects []Project) (map[string][]Coordinates, error) {
+func (r *Resolver) resolveClasspaths(
+	ctx context.Context, dir string, projects []Project,
+) (map[string][]Coordinates, error) {
 	parent := newProject("closures")
 	for _, p := range projects {
 		module := newProject(p.Name)
@@ -79,7 +81,7 @@ func resolveClasspaths(ctx context.Context, dir string, projects []Project) (map
 		return nil, err
 	}
 
-	if err := run(ctx, dir, nil); err != nil {
+	if err := r.run(ctx, dir, nil); err != nil {
 		return nil, fmt.Errorf("resolve the dependencies of %d projects: %w", len(projects), err)
 	}
 

@@ -35,15 +35,19 @@ const quickJIT = "-XX:TieredStopAtLevel=1"
 //
 // mvn runs in the user's working directory and without -f, so that .mvn and relative paths resolve as they do when the
 // user runs mvn. The extension then switches to dir/pom.xml.
-func run(ctx context.Context, dir string, line func(string), args ...string) error {
+func (r *Resolver) run(ctx context.Context, dir string, line func(string), args ...string) error {
 	mvn, err := command(dir)
 	if err != nil {
 		return err
 	}
-	home, err := findHomes(ctx, mvn)
-	if err != nil {
-		return err
+	if r.homes.Load() == nil {
+		found, err := findHomes(ctx, mvn)
+		if err != nil {
+			return err
+		}
+		r.homes.Store(&found)
 	}
+	home := *r.homes.Load()
 	if err := compileExtension(ctx, home, dir); err != nil {
 		return err
 	}
@@ -152,7 +156,9 @@ func isWritable(path string) bool {
 
 // fetchFiles downloads files without their dependencies, and returns the paths in the same order. fresh selects an
 // empty local repository in dir, to bypass corrupt files in the user's local repository.
-func fetchFiles(ctx context.Context, dir string, files []Coordinates, fresh bool, line func(string)) ([]string, error) {
+func (r *Resolver) fetchFiles(
+	ctx context.Context, dir string, files []Coordinates, fresh bool, line func(string),
+) ([]string, error) {
 	if err := errors.Join(writePOM(dir, newProject("inputs")), writeWanted(dir, files)); err != nil {
 		return nil, err
 	}
@@ -161,7 +167,7 @@ func fetchFiles(ctx context.Context, dir string, files []Coordinates, fresh bool
 	if fresh {
 		args = append(args, "-Dmaven.repo.local="+filepath.Join(dir, "repository"))
 	}
-	if err := run(ctx, dir, line, args...); err != nil {
+	if err := r.run(ctx, dir, line, args...); err != nil {
 		return nil, err
 	}
 

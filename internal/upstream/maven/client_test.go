@@ -22,7 +22,7 @@ func TestMvnIgnoresAncestorConfig(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(above, ".mvn", "jvm.config"), []byte("-Xlog:gc*:file="+log+"\n"), 0o644))
 	dir := filepath.Join(above, "cache", "inputs")
 	require.NoError(t, writePOM(dir, newProject("inputs")))
-	require.NoError(t, run(t.Context(), dir, nil))
+	require.NoError(t, new(Resolver).run(t.Context(), dir, nil))
 	assert.NoFileExists(t, log)
 }
 
@@ -37,7 +37,7 @@ func TestSettingsInHomeApply(t *testing.T) {
 	t.Setenv("MAVEN_ARGS", "")
 	t.Setenv("MAVEN_OPTS", "")
 
-	_, err := fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar(kafka, "kafka-clients", "4.1.0")}, false, nil)
+	_, err := new(Resolver).fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar(kafka, "kafka-clients", "4.1.0")}, false, nil)
 	require.ErrorContains(t, err, "mirror-in-home")
 }
 
@@ -56,17 +56,17 @@ func TestMvnRunsNoCodeFromTheMirror(t *testing.T) {
 	t.Setenv("MAVEN_ARGS", "")
 	t.Setenv("MAVEN_OPTS", "")
 
-	paths, err := fetchFiles(t.Context(), t.TempDir(), []Coordinates{wanted}, false, nil)
+	paths, err := new(Resolver).fetchFiles(t.Context(), t.TempDir(), []Coordinates{wanted}, false, nil)
 	require.NoError(t, err)
 	assert.FileExists(t, paths[0])
 	assert.NoDirExists(t, filepath.Join(home, ".m2", "repository", "org", "apache"), "mvn has asked for a plugin")
 
 	wanted.Extension = ""
-	byDefault, err := fetchFiles(t.Context(), t.TempDir(), []Coordinates{wanted}, false, nil)
+	byDefault, err := new(Resolver).fetchFiles(t.Context(), t.TempDir(), []Coordinates{wanted}, false, nil)
 	require.NoError(t, err)
 	require.Equal(t, paths, byDefault, "the extension defaults to jar")
 
-	_, err = fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar("org.example", "library", "2")}, false, nil)
+	_, err = new(Resolver).fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar("org.example", "library", "2")}, false, nil)
 	assert.True(t, IsNotPublished(err), err)
 }
 

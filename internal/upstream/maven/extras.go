@@ -44,7 +44,7 @@ func (r *Resolver) pinModules(
 	}
 
 	err := r.Cache.Stage(ctx, func(dir string) error {
-		resolved, err := resolveClasspaths(ctx, dir, []Project{project})
+		resolved, err := r.resolveClasspaths(ctx, dir, []Project{project})
 		if err != nil {
 			return err
 		}

@@ -45,7 +45,7 @@ func TestClasspathIsTheLockedOne(t *testing.T) {
 	require.NoError(t, err)
 	locked := lock.Releases["4.1.0"].Uses["scalac/2.13"]
 
-	found, err := resolveClasspaths(t.Context(), t.TempDir(), []Project{{Name: "scalac", Roots: locked[:1]}})
+	found, err := new(Resolver).resolveClasspaths(t.Context(), t.TempDir(), []Project{{Name: "scalac", Roots: locked[:1]}})
 	require.NoError(t, err)
 	require.Equal(t, locked, found["scalac"])
 }

@@ -133,7 +133,7 @@ func (j job) start(t *testing.T) (empty *atomic.Bool) {
 }
 
 func fetchLibrary(t *testing.T) ([]string, error) {
-	return fetchFiles(t.Context(), t.TempDir(), []Coordinates{library}, false, nil)
+	return new(Resolver).fetchFiles(t.Context(), t.TempDir(), []Coordinates{library}, false, nil)
 }
 
 func TestCISetups(t *testing.T) {
@@ -265,21 +265,21 @@ func TestMirrorIsAskedAgain(t *testing.T) {
 		require.NoError(t, err)
 
 		dir := t.TempDir()
-		paths, err := fetchFiles(t.Context(), dir, []Coordinates{library}, true, nil)
+		paths, err := new(Resolver).fetchFiles(t.Context(), dir, []Coordinates{library}, true, nil)
 		require.NoError(t, err)
 		assert.True(t, strings.HasPrefix(paths[0], dir), "a fresh download bypasses the user's repository")
 
-		found, err := resolveClasspaths(t.Context(), t.TempDir(), []Project{{Name: "p", Roots: []Coordinates{library}}})
+		found, err := new(Resolver).resolveClasspaths(t.Context(), t.TempDir(), []Project{{Name: "p", Roots: []Coordinates{library}}})
 		require.NoError(t, err)
 		assert.Equal(t, []Coordinates{library}, found["p"])
 
 		anyVersion := jar(library.Group, library.Artifact, "[1,)")
-		versions, err := versionsOf(t.Context(), t.TempDir(), anyVersion)
+		versions, err := new(Resolver).versionsOf(t.Context(), t.TempDir(), anyVersion)
 		require.NoError(t, err)
 		assert.Equal(t, []string{"1"}, versions)
 
 		t.Setenv("MIRROR_PASSWORD", "expired")
-		_, err = versionsOf(t.Context(), t.TempDir(), anyVersion)
+		_, err = new(Resolver).versionsOf(t.Context(), t.TempDir(), anyVersion)
 		require.Error(t, err, "a failed query must not fall back to the cached version list")
 		assert.Regexp(t, `\b401\b`, err.Error())
 	})

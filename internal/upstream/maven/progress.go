@@ -28,7 +28,7 @@ func (r *Resolver) fetchWithProgress(
 
 	progress := textutil.Progress{Out: r.Progress}
 	fetched := 0
-	paths, err := fetchFiles(ctx, dir, files, fresh, func(line string) {
+	paths, err := r.fetchFiles(ctx, dir, files, fresh, func(line string) {
 		// mvn prints "Downloaded from REPOSITORY: URL" for each file. Show the running count only on a terminal.
 		if strings.Contains(line, "Downloaded from ") && textutil.IsTerminal(r.Progress) {
 			fetched++

@@ -22,14 +22,14 @@ func (r *Resolver) Published(ctx context.Context, above string) (versions []stri
 		return nil, errors.New("--offline: cannot list published versions")
 	}
 	err = r.Cache.Stage(ctx, func(dir string) error {
-		versions, err = versionsOf(ctx, dir, jar(kafka, "kafka_2.13", "["+above+",)"))
+		versions, err = r.versionsOf(ctx, dir, jar(kafka, "kafka_2.13", "["+above+",)"))
 		return err
 	})
 	return versions, err
 }
 
 // versionsOf resolves a version range and reads the maven-metadata files that mvn stores as a side effect.
-func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, error) {
+func (r *Resolver) versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, error) {
 	p := newProject("published")
 	p.Dependencies = []dependency{
 		{
@@ -44,7 +44,7 @@ func versionsOf(ctx context.Context, dir string, within Coordinates) ([]string, 
 	if err := writePOM(dir, p); err != nil {
 		return nil, err
 	}
-	if err := run(ctx, dir, nil); err != nil {
+	if err := r.run(ctx, dir, nil); err != nil {
 		return nil, fmt.Errorf("list the versions of %s:%s: %w", within.Group, within.Artifact, err)
 	}
 

@@ -140,7 +140,7 @@ func (r *Resolver) classpaths(
 	}
 
 	r.progressf("resolving %d class paths", len(projects))
-	out, err := resolveClasspaths(ctx, filepath.Join(dir, "first"), projects)
+	out, err := r.resolveClasspaths(ctx, filepath.Join(dir, "first"), projects)
 	if err != nil {
 		return nil, err
 	}
@@ -151,7 +151,7 @@ func (r *Resolver) classpaths(
 	}
 
 	r.progressf("resolving %d class paths for compilers, logging and tests", len(projects))
-	more, err := resolveClasspaths(ctx, filepath.Join(dir, "second"), projects)
+	more, err := r.resolveClasspaths(ctx, filepath.Join(dir, "second"), projects)
 	if err != nil {
 		return nil, err
 	}

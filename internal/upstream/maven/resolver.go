@@ -34,6 +34,8 @@ type Resolver struct {
 
 	// unreachable is the first failure to reach a repository. Later downloads return it instead of waiting again.
 	unreachable atomic.Pointer[DownloadError]
+	// homes is known after the first run of mvn.
+	homes atomic.Pointer[homes]
 }
 
 // Resolve returns the artifacts in the order given, verifying each SHA-256 on every call. A mismatch that persists

@@ -22,6 +22,7 @@ import (
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/builder/cmdutil"
 	"observer-patch/internal/pipeline"
+	"observer-patch/internal/upstream/cache"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/registrytest"
@@ -37,11 +38,7 @@ func BenchmarkRelease(b *testing.B) {
 	result := server.Listener.Addr().String() + "/kafka:1"
 
 	tool := framework.Tool(b)
-	seconds := func(args ...string) float64 {
-		start := time.Now()
-		framework.Exec(b, tool, args...)
-		return time.Since(start).Seconds()
-	}
+	seconds := func(args ...string) float64 { return timeOf(b, tool, args...) }
 
 	stock := registrytest.Image(b, registrytest.StockFiles(b, framework.Stock(b, framework.Version).Stock))
 	pushBase := func(revision string) {
@@ -81,11 +78,9 @@ func BenchmarkFallback(b *testing.B) {
 	tag := clitest.NewTag(b, framework.Version, clitest.BlockedWrapper)
 	tool := framework.Tool(b)
 	seconds := func(args ...string) float64 {
-		start := time.Now()
-		framework.Exec(b, tool, append([]string{"apply", framework.Version, "--out", b.TempDir()}, args...)...)
-		return time.Since(start).Seconds()
+		b.Setenv(cache.Variable, b.TempDir())
+		return timeOf(b, tool, append([]string{"apply", framework.Version, "--out", b.TempDir()}, args...)...)
 	}
-	seconds("--no-gradle") // fills the caches
 
 	var direct, extra []float64
 	for b.Loop() {
@@ -111,6 +106,12 @@ func BenchmarkCompilersOnce(b *testing.B) {
 		require.NoError(b, build.Run(b.Context(), pipeline.Compile))
 		require.NoError(b, build.Close())
 	}
+}
+
+func timeOf(b *testing.B, tool string, args ...string) float64 {
+	start := time.Now()
+	framework.Exec(b, tool, args...)
+	return time.Since(start).Seconds()
 }
 
 func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }

@@ -33,7 +33,7 @@ import (
 	"observer-patch/test/framework/maventest"
 )
 
-// The example's Kafka version, and the CVEs in the test's advisory file.
+// The Kafka version to which the test sets the example, and the CVEs in the test's advisory file.
 const (
 	exampleVersion = "4.3.1"
 	backportedCVE  = "CVE-2026-83525"
@@ -90,7 +90,8 @@ func newExample(t *testing.T) *example {
 	require.NoError(t, os.CopyFS("patches", fstest.MapFS{"fix.diff": {Data: []byte(backport)}}))
 	checksum := sha512.Sum512([]byte(clitest.ReadFile(t, e.tarball)))
 	editRecipe(t, `PASTE-UPSTREAMS-SHA512`, fmt.Sprintf("%x", checksum))
-	editRecipe(t, `# patches:\n# `, "patches:\n")
+	editRecipe(t, `(?m)^kafka: .*`, "kafka: "+exampleVersion)
+	editRecipe(t, `# (patches|libraries|accept):\n# `, "$1:\n")
 	editRecipe(t, `docker\.io/.*`, e.base)
 	editRecipe(t, `\S+\.amazonaws\.com`, registry)
 	editRecipe(t, `until: [\d-]+`, "until: 9999-12-31")

@@ -164,7 +164,15 @@ func MakeBundle(dir, generation, hooks string, proven bool) error {
 // MakeMinimalBundle is like [MakeBundle], for the minimal profile.
 func MakeMinimalBundle(dir string) error { return makeBundle(dir, "minimal", "1", "minimal", true) }
 
-func makeBundle(dir, profile, generation, hooks string, proven bool) error {
+// MakeBundleOf is like [MakeBundle] for a bundle that patches only the given jars.
+func MakeBundleOf(dir, hooks string, jars ...string) error {
+	return makeBundle(dir, "full", "1", hooks, true, jars...)
+}
+
+func makeBundle(dir, profile, generation, hooks string, proven bool, jars ...string) error {
+	if len(jars) == 0 {
+		jars = []string{Metadata, Core}
+	}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -187,7 +195,7 @@ func makeBundle(dir, profile, generation, hooks string, proven bool) error {
 		Modules []module `json:"modules"`
 	}
 	changed := changedBy(profile, generation, hooks)
-	for _, name := range []string{Metadata, Core} {
+	for _, name := range jars {
 		path := filepath.Join(dir, name)
 		if err := WriteJar(path, stock[name], packed); err != nil {
 			return err

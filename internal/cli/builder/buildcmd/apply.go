@@ -2,6 +2,7 @@ package buildcmd
 
 import (
 	"context"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -32,7 +33,7 @@ The output is a bundle: a directory with the jars, NOTICE, SBOM and provenance. 
 are the patched sources if they fail to compile or verify.
 
 If you select several versions, a failure does not stop the others. The output ends with a table of the results,
-and the exit code is 0 only if all were built.
+and the exit code is 0 only if all were built. Classes that this machine has already compiled and verified are reused.
 
 If git is unreachable, the sources are downloaded from Maven. If Kafka's own Gradle build does not finish, a
 generated build of Maven's sources is used. If there is no Gradle at all, the bundle is written with a warning.
@@ -70,6 +71,7 @@ With --source git, --dir or --gradle, the Gradle build that you have selected mu
 	f.StringVar(&o.gradle, "gradle", "", "Gradle executable or directory; default: Kafka's gradlew, then PATH")
 	f.StringVar(&o.installGradle, "install-gradle", "",
 		"shell `command` that installs Gradle if it is missing")
+	f.IntVar(&o.jobs, "jobs", 0, "build this many versions at once; default: as many as the cores and the memory allow")
 	f.BoolVar(&o.keepSource, "keep-source", false, "also write the patched sources")
 	f.BoolVar(&o.noBuild, "no-build", false, "only write the patched sources")
 	f.BoolVar(&o.partial, "partial", false,
@@ -83,6 +85,9 @@ func (o *buildOptions) checkFlags(f *pflag.FlagSet) error {
 		if o.noBuild && f.Changed(flag) {
 			return errkind.Invalid.Errorf("--%s has no effect with --no-build; remove one of them", flag)
 		}
+	}
+	if f.Changed("jobs") && o.jobs < 1 {
+		return errkind.Invalid.Errorf("--jobs %d: expected at least 1", o.jobs)
 	}
 	if o.noGradle && o.gradle != "" {
 		return errkind.Invalid.Errorf("--gradle has no effect with --no-gradle; remove one of them")
@@ -103,6 +108,9 @@ func (o *buildOptions) checkFlags(f *pflag.FlagSet) error {
 	return nil
 }
 
+// installation keeps concurrent builds from installing Gradle at the same time.
+var installation sync.Mutex
+
 func (o *buildOptions) crossCheck(paths outputPaths, printer *buildPrinter) pipeline.CrossCheck {
 	check := pipeline.CrossCheck{
 		Options:  gradle.Options{Path: o.gradle, SigningKey: o.sign, LogFile: paths.GradleLog},
@@ -113,6 +121,8 @@ func (o *buildOptions) crossCheck(paths outputPaths, printer *buildPrinter) pipe
 
 	if o.installGradle != "" {
 		check.Install = func(ctx context.Context) error {
+			installation.Lock()
+			defer installation.Unlock()
 			printer.note("this build needs an installed Gradle; running " + o.installGradle)
 			_, err := toolchain.Run(ctx, toolchain.Command{Path: "/bin/sh", Args: []string{"-c", o.installGradle}})
 			return err

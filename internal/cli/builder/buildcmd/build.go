@@ -42,6 +42,7 @@ type buildOptions struct {
 	noBuild       bool
 	partial       bool
 	lockTo        string
+	jobs          int
 }
 
 func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
@@ -58,7 +59,8 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	p.JDK = o.compiler.JDKRequirement
 	p.Supplier = string(o.supplier)
 	p.Repair = o.partial
-	p.CacheUnpatched = true
+	p.Reuse = true
+	p.Jobs = cmp.Or(o.jobs, pipeline.DefaultJobs())
 	if o.lockTo == "" {
 		if p.Outputs, err = bundle.ReadOutputs(env.Data); err != nil {
 			return err
@@ -67,7 +69,7 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	printer := &buildPrinter{
 		env:      env,
 		w:        env.Out,
-		progress: textutil.Progress{Out: env.Err},
+		progress: &textutil.Progress{Out: env.Err},
 		flags:    o,
 		several:  len(targets) > 1,
 	}
@@ -89,6 +91,9 @@ func (o *buildOptions) run(ctx context.Context, env *cmdutil.Env) error {
 			return err
 		}
 	}
+	if !o.noBuild {
+		p.Prefetch(ctx, targets...)
+	}
 	return o.buildAll(ctx, p, targets, printer)
 }
 
@@ -98,7 +103,15 @@ func (o *buildOptions) buildAll(
 ) error {
 	var results []buildResult
 	err := p.ForEach(ctx, targets, func(b *pipeline.Build) error {
-		result, err := o.build(ctx, b, o.outputPaths(b.Name(), len(targets)), printer)
+		own := printer.of(b)
+		paths := o.outputPaths(b.Name(), len(targets))
+		err := o.runStages(ctx, b, paths, own)
+		own.awaitTurn()
+
+		var result buildResult
+		if err == nil {
+			result, err = o.finish(ctx, b, paths, own)
+		}
 		if err != nil && printer.several && ctx.Err() == nil {
 			result.Target, result.Error = b.Name(), err.Error()
 			printer.note(fmt.Sprintf("%s has failed: %s\n", b.Name(), textutil.Sanitize(err.Error())))
@@ -125,13 +138,10 @@ func (o *buildOptions) buildAll(
 	return errors.Join(err, printErr)
 }
 
-// build builds one target. The result is zero unless its outputs were written.
-func (o *buildOptions) build(
+// finish writes the outputs of one target. The result is zero unless they were written.
+func (o *buildOptions) finish(
 	ctx context.Context, b *pipeline.Build, paths outputPaths, printer *buildPrinter,
 ) (buildResult, error) {
-	if err := o.runStages(ctx, b, paths, printer); err != nil {
-		return buildResult{}, err
-	}
 	if o.dryRun {
 		paths = outputPaths{}
 	}

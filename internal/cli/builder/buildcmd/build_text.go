@@ -1,6 +1,7 @@
 package buildcmd
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -70,6 +71,8 @@ type buildResult struct {
 	Locked bool              `json:"locked"`
 	JDK    string            `json:"jdk"`
 	Gradle compile.GradleRun `json:"gradle"`
+	// Reused is true if the classes, and Gradle's verdict on them, are from an earlier build on this machine.
+	Reused bool `json:"reused,omitempty"`
 	// ARM64 lists the dependencies whose native libraries passed the arm64 check.
 	ARM64  []string `json:"arm64,omitempty"`
 	Inputs inputs   `json:"inputs"`
@@ -96,6 +99,7 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 		Locked:      b.MatchesLock,
 		JDK:         b.JDK.Version,
 		Gradle:      b.Gradle,
+		Reused:      b.Reused,
 		ARM64:       b.Natives.Artifacts(),
 		Inputs:      countInputs(b.Sources, b.Classpath, b.ExtraClasspath, b.Scalac),
 		Untested:    b.Target.Release.Status == versions.Untested,
@@ -117,10 +121,46 @@ func newBuildResult(b *pipeline.Build, paths outputPaths, extraPatches []string)
 type buildPrinter struct {
 	env        *cmdutil.Env
 	w          io.Writer
-	progress   textutil.Progress
+	progress   *textutil.Progress
 	flags      *buildOptions
 	advisories *advisory.List
 	several    bool // whether the command builds more than one target
+	// target is set if several builds may report their progress at the same time.
+	target string
+}
+
+// of returns the printer of one build. It holds its text back while earlier builds are running.
+func (s *buildPrinter) of(b *pipeline.Build) *buildPrinter {
+	own := *s
+	own.w = &orderedWriter{build: b, out: s.w}
+	if s.several {
+		own.target = b.Name() + " "
+	}
+	return &own
+}
+
+// awaitTurn waits for the earlier builds, and prints what was held back.
+func (s *buildPrinter) awaitTurn() {
+	if ordered, ok := s.w.(*orderedWriter); ok {
+		ordered.build.AwaitTurn()
+		s.progress.Clear()
+		_, _ = ordered.Write(nil) // a later write reports the same error
+	}
+}
+
+type orderedWriter struct {
+	build *pipeline.Build
+	out   io.Writer
+	held  bytes.Buffer
+}
+
+// Write implements io.Writer.
+func (w *orderedWriter) Write(text []byte) (n int, err error) {
+	w.held.Write(text)
+	if w.build.IsTurn() {
+		_, err = w.held.WriteTo(w.out)
+	}
+	return len(text), err
 }
 
 func (s *buildPrinter) passf(step, format string, args ...any) {
@@ -131,7 +171,9 @@ func (s *buildPrinter) warnf(step, format string, args ...any) {
 	fmt.Fprintf(s.w, "  ! %-9s %s\n", step, fmt.Sprintf(format, args...))
 }
 
-func (s *buildPrinter) showProgress(status string) { s.progress.Show("  … compiling " + status) }
+func (s *buildPrinter) showProgress(status string) {
+	s.progress.Show("  … compiling " + s.target + status)
+}
 
 // note prints a line to standard error while a stage is running.
 func (s *buildPrinter) note(text string) { s.progress.Println(text) }
@@ -183,6 +225,9 @@ func (s *buildPrinter) printStage(b *pipeline.Build, stage pipeline.Stage) {
 
 func (s *buildPrinter) printCompiled(b *pipeline.Build) {
 	modules := strings.Join(slices.Sorted(maps.Keys(b.JarPaths())), ", ")
+	if b.Reused {
+		s.passf("reused", "the classes that this machine has compiled from the same inputs")
+	}
 	if !b.Gradle.Ran() {
 		s.passf("compiled", "%s (javac %s, scalac %s)", modules, b.JDK.Version, b.Scala)
 		if !s.flags.noGradle {

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -148,6 +150,14 @@ func (v *verifyOptions) runOnArtifact(ctx context.Context, env *cmdutil.Env, p *
 	}
 	if found.Digest != "" {
 		steps = append(steps, passedCheck{Check: "digest", Result: found.Digest})
+	}
+	for _, name := range slices.Sorted(maps.Keys(found.Additions.Files)) {
+		file := textutil.Sanitize(name) + " sha256:" + found.Additions.Files[name]
+		steps = append(steps, passedCheck{Check: "added file", Result: file})
+	}
+	for _, name := range slices.Sorted(maps.Keys(found.Additions.Env)) {
+		variable := textutil.Sanitize(name + "=" + found.Additions.Env[name])
+		steps = append(steps, passedCheck{Check: "added variable", Result: variable})
 	}
 	result := artifactResult{Checks: steps, Commands: found.Commands, Coverage: found.Coverage}
 	if printed, err := v.format.EncodeJSON(env.Out, result); printed {

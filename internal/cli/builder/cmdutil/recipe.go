@@ -43,7 +43,7 @@ func (r *RecipeFlags) Open(env *Env) (*recipe.Project, error) {
 	if project.Pipeline, err = r.source.NewPipeline(env); err != nil {
 		return nil, err
 	}
-	project.Pipeline.CacheUnpatched = true
+	project.Pipeline.Reuse = true
 	project.Pipeline.Outputs, err = bundle.ReadOutputs(env.Data)
 	return project, err
 }

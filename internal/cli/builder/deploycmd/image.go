@@ -1,11 +1,14 @@
 package deploycmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -22,16 +25,21 @@ import (
 // imageOptions are the flags of image.
 type imageOptions struct {
 	recipe.Image
-	labels    []string
-	supplier  cmdutil.Supplier
-	dryRun    bool
-	overwrite bool
-	libraries libraryFlags
-	signature cmdutil.SignatureFlags
-	format    cli.Format
+	labels, files, env, push []string
+	digestFile               string
+	supplier                 cmdutil.Supplier
+	dryRun                   bool
+	overwrite                bool
+	libraries                libraryFlags
+	signature                cmdutil.SignatureFlags
+	format                   cli.Format
 }
 
-const overwriteUsage = "push even if the tag has another Kafka version, or more platforms"
+const (
+	overwriteUsage  = "push even if the tag has another Kafka version, or more platforms"
+	pushUsage       = "push the image to a registry under this name; repeatable"
+	digestFileUsage = "write the image's digest to this `file`"
+)
 
 // NewImage returns the image command.
 func NewImage(env *cmdutil.Env) *cobra.Command {
@@ -59,7 +67,8 @@ For a signed image, use 'observer-patch release'. For details, see 'observer-pat
 	f.StringVar(&o.Base, "base", "", "the Kafka image to patch: a registry reference, an archive or an OCI layout")
 	f.StringVar(&o.Tarball, "tarball", "", "Kafka's binary distribution (.tgz), for a base image with only a JRE")
 	f.StringVar(&o.SHA512, "sha512", "", "the expected SHA-512 of --tarball: the digest, or upstream's .sha512 file")
-	f.StringVar(&o.Push, "push", "", "push the image to a registry under this name")
+	f.StringArrayVar(&o.push, "push", nil, pushUsage)
+	f.StringVar(&o.digestFile, "digest-file", "", digestFileUsage)
 	f.BoolVar(&o.overwrite, "overwrite", false, overwriteUsage)
 	f.StringVar(&o.Out, "out", "", "write the image to this file, for 'podman load' or 'docker load'")
 	f.StringSliceVar(&o.Platforms, "platform", nil,
@@ -67,6 +76,8 @@ For a signed image, use 'observer-patch release'. For details, see 'observer-pat
 	f.StringArrayVar(&o.Libs, "libs", nil,
 		"directory of Kafka's jars in the image; repeatable (default: detected)")
 	f.StringArrayVar(&o.labels, "label", nil, "add a label to the image, as `KEY=VALUE`; repeatable")
+	f.StringArrayVar(&o.files, "file", nil, "add a file to the image, as `PATH_IN_IMAGE=LOCAL_FILE`; repeatable")
+	f.StringArrayVar(&o.env, "env", nil, "set an environment variable in the image, as `NAME=VALUE`; repeatable")
 	o.supplier.AddFlag(f)
 	f.BoolVar(&o.WithObserverctl, "with-observerctl", false, "add observerctl to the image")
 	f.BoolVar(&o.dryRun, "dry-run", false, "run the checks, but change nothing")
@@ -84,7 +95,7 @@ func (o *imageOptions) validate() error {
 	case o.Base == "":
 		return errkind.Invalid.Errorf("--base is missing; specify the Kafka image to patch, with the bundle's Kafka and " +
 			"Scala versions, or an image with Java together with --tarball")
-	case o.Out == "" && o.Push == "" && !o.dryRun:
+	case o.Out == "" && len(o.push) == 0 && !o.dryRun:
 		return errkind.Invalid.Errorf(
 			"no destination for the image; use --push NAME to push it to a registry, or --out FILE to write a file")
 	case statErr == nil && out.IsDir():
@@ -95,30 +106,30 @@ func (o *imageOptions) validate() error {
 	if _, err := image.ParsePlatforms(o.Platforms...); err != nil {
 		return err
 	}
-	if err := o.parseLabels(); err != nil {
+	var labelsErr, filesErr, envErr error
+	o.Labels, labelsErr = parsePairs("--label", "KEY=VALUE", o.labels, image.CheckLabel)
+	o.Env, envErr = parsePairs("--env", "NAME=VALUE", o.env, image.CheckVariable)
+	o.Files, filesErr = parsePairs("--file", "PATH_IN_IMAGE=LOCAL_FILE", o.files, func(to, from string) error {
+		_, err := image.ReadFile(to, from)
 		return err
-	}
-	if o.Push != "" {
-		if err := o.Registry().CheckDestination(o.Push); err != nil {
-			return err
-		}
-	}
-	return o.signature.Validate()
+	})
+	return cmp.Or(labelsErr, envErr, filesErr, o.SetPush(o.push), o.signature.Validate())
 }
 
-func (o *imageOptions) parseLabels() error {
-	o.Labels = map[string]string{}
-	for _, label := range o.labels {
-		key, value, hasValue := strings.Cut(label, "=")
+// parsePairs parses the values of a flag, which have the given form.
+func parsePairs(flag, form string, pairs []string, check func(key, value string) error) (map[string]string, error) {
+	parsed := map[string]string{}
+	for _, pair := range pairs {
+		key, value, hasValue := strings.Cut(pair, "=")
 		if !hasValue {
-			return errkind.Invalid.Errorf("--label %q: expected KEY=VALUE", label)
+			return nil, errkind.Invalid.Errorf("%s %q: expected %s", flag, pair, form)
 		}
-		if err := image.CheckLabel(key, value); err != nil {
-			return err
+		if err := check(key, value); err != nil {
+			return nil, err
 		}
-		o.Labels[key] = value
+		parsed[key] = value
 	}
-	return nil
+	return parsed, nil
 }
 
 func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) error {
@@ -127,6 +138,7 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) er
 		return err
 	}
 	packager.DryRun, packager.Overwrite, packager.Supplier = o.dryRun, o.overwrite, string(o.supplier)
+	packager.DigestFile = o.digestFile
 
 	bundle, err := o.signature.Open(ctx, dir)
 	if err != nil {
@@ -143,7 +155,7 @@ func (o *imageOptions) run(ctx context.Context, env *cmdutil.Env, dir string) er
 		return err
 	}
 	result := imageResult{ImageResult: built, advisories: advisories}
-	result.plainHTTP = built.Pushed != "" && o.Registry().IsPlainHTTP(ctx, o.Push)
+	result.plainHTTP = built.Pushed != "" && o.Registry().IsPlainHTTP(ctx, o.Push[0])
 	return result.print(env, o)
 }
 
@@ -198,7 +210,7 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 	case o.dryRun:
 		b.WriteString("\nNothing was written: this was a dry run.\n")
 	case r.Pushed != "":
-		fmt.Fprintf(&b, "\nPushed %s\n", r.Pushed)
+		fmt.Fprintf(&b, "\nTagged %s\nPushed %s\n", strings.Join(r.Tags, "\n       "), r.Pushed)
 	}
 
 	if r.File != "" && !o.dryRun {
@@ -213,6 +225,9 @@ func (r imageResult) print(env *cmdutil.Env, o *imageOptions) error {
 // printPlatform lists what has changed in the image of one platform.
 func printPlatform(w io.Writer, img image.PlatformImage) {
 	fmt.Fprintf(w, "  %s  %s\n", img.Platform, img.Digest)
+	if img.Reused {
+		fmt.Fprintln(w, "    reused     the layer that this machine has built from the same inputs")
+	}
 	for _, j := range img.Jars {
 		fmt.Fprintf(w, "    replaced   %s\n", j.Path)
 	}
@@ -231,5 +246,11 @@ func printPlatform(w io.Writer, img image.PlatformImage) {
 	}
 	if img.Binary != "" {
 		fmt.Fprintf(w, "    added      %s\n", img.Binary)
+	}
+	for _, name := range slices.Sorted(maps.Keys(img.Files)) {
+		fmt.Fprintf(w, "    added      %s\n", name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(img.Env)) {
+		fmt.Fprintf(w, "    set        %s\n", name)
 	}
 }

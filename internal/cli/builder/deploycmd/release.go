@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 
 	"github.com/Masterminds/semver/v3"
+	"github.com/samber/lo"
 	"github.com/spf13/cobra"
 
 	"observer-patch/internal/cli"
@@ -25,7 +27,7 @@ type releaseOptions struct {
 	file     cmdutil.RecipeFlags
 	compiler cmdutil.CompilerFlags
 	format   cli.Format
-	push     string
+	push     []string
 }
 
 // NewRelease returns the release command.
@@ -35,11 +37,12 @@ func NewRelease(env *cmdutil.Env) *cobra.Command {
 		Use:   "release",
 		Short: "Build, sign and publish what observer-patch.yaml describes",
 		Long: `Build, sign and publish the jars, image and tarball that the recipe file observer-patch.yaml describes.
-For its format, see 'observer-patch help recipe'.
+'observer-patch release init' writes one, and 'observer-patch help recipe' explains it.
 
 The first run pins every input in observer-patch.lock, so later runs produce identical outputs. Pass --update
 after changing the recipe.`,
-		Example: `  observer-patch release --sign release_key
+		Example: `  observer-patch release --dry-run
+  observer-patch release --sign release_key
   observer-patch release --sign release_key --update
   observer-patch release --update --no-push`,
 		Args: cobra.NoArgs,
@@ -50,13 +53,15 @@ after changing the recipe.`,
 	f.StringVar(&o.KeyFile, "sign", "", "sign all outputs with this ECDSA key")
 	f.BoolVar(&o.Update, "update", false, "update the lock file to the current inputs and the newest base image")
 	f.BoolVar(&o.NoPush, "no-push", false, "write only local files")
-	f.StringVar(&o.push, "push", "", "push the image under this name instead of the recipe's")
+	f.StringArrayVar(&o.push, "push", nil, "push the image under this name instead of the recipe's; repeatable")
+	f.StringVar(&o.DigestFile, "digest-file", "", digestFileUsage)
+	f.BoolVar(&o.DryRun, "dry-run", false, "only check the recipe, its inputs and the right to push")
 	f.BoolVar(&o.Overwrite, "overwrite", false, overwriteUsage)
 	o.file.AddFlags(cmd)
 	o.compiler.AddFlags(f)
 	o.format.AddFlag(cmd)
 
-	cmd.AddCommand(&cobra.Command{
+	cmd.AddCommand(newReleaseInit(env), &cobra.Command{
 		Use:     "schema",
 		Short:   "Print the JSON Schema of observer-patch.yaml",
 		Long:    "Print the JSON Schema of the recipe file. Editors can use it for completion and validation.",
@@ -77,15 +82,14 @@ func (o *releaseOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	}
 	project.Pipeline.JDK = o.compiler.JDKRequirement
 
-	if o.push != "" {
+	if len(o.push) > 0 {
 		want := project.Recipe.Image
 		if want == nil {
 			return errkind.Invalid.Errorf("--push needs an image, but %s defines none; add an 'image' section", o.file.File)
 		}
-		if err := want.Registry().CheckDestination(o.push); err != nil {
+		if err := want.SetPush(o.push); err != nil {
 			return fmt.Errorf("--push: %w", err)
 		}
-		want.Push = o.push
 	}
 
 	result, err := project.Release(ctx, o.Options)
@@ -93,6 +97,11 @@ func (o *releaseOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		return err
 	}
 	if done, err := o.format.EncodeJSON(env.Out, result); done {
+		return err
+	}
+	if o.DryRun {
+		_, err = fmt.Fprintf(env.Out, "The recipe for Kafka %s passes its checks.\n  CVEs: %s\n\n"+
+			"Nothing was compiled, written or pushed (--dry-run).\n", project.Recipe.Kafka, result.Advisories)
 		return err
 	}
 	_, err = io.WriteString(env.Out, releaseText(project.Recipe, result))
@@ -118,9 +127,12 @@ func releaseText(want *recipe.Recipe, result *recipe.Result) string {
 	}
 	b.WriteString("\n")
 
-	pushed := result.Image
-	pushed.Location += "@" + pushed.Digest
-	for _, output := range []recipe.Output{result.Jars, result.Tarball, result.Archive, result.VEX, pushed, result.Lock} {
+	outputs := []recipe.Output{result.Jars, result.Tarball, result.Archive, result.VEX}
+	for _, tag := range result.Tags {
+		tag.Location += "@" + tag.Digest
+		outputs = append(outputs, tag)
+	}
+	for _, output := range append(outputs, result.Lock) {
 		if output.Action != "" {
 			fmt.Fprintf(&b, "  %-10s %s\n", output.Action, output.Location)
 		}
@@ -139,15 +151,22 @@ func releaseText(want *recipe.Recipe, result *recipe.Result) string {
 	return b.String()
 }
 
+// printChanges lists the changed inputs, and only counts the digests that follow from them.
 func printChanges(w io.Writer, changes []recipe.Change) {
 	if len(changes) > 0 {
 		fmt.Fprint(w, "\nChanges to the lock:\n")
 	}
-	for _, change := range changes {
+	artifacts, others := lo.FilterReject(changes, func(c recipe.Change, _ int) bool { return c.IsArtifact() })
+	for _, change := range others {
 		line := fmt.Sprintf("%s: %s → %s", change.Key, cmp.Or(change.From, "(none)"), cmp.Or(change.To, "(none)"))
-		fmt.Fprintf(w, "  %s\n", textutil.Sanitize(line))
+		fmt.Fprintf(w, "  %s\n", textutil.Sanitize(longDigest.ReplaceAllString(line, "$1…")))
+	}
+	if added := lo.CountBy(artifacts, func(c recipe.Change) bool { return c.To != "" }); len(artifacts) > 0 {
+		fmt.Fprintf(w, "  Maven artifacts: %d added, %d removed\n", added, len(artifacts)-added)
 	}
 }
+
+var longDigest = regexp.MustCompile(`([0-9a-f]{12})[0-9a-f]{28,}`)
 
 // assess returns the CVEs of the bundle's Kafka version. It includes CVEs that the user's own patches fix, because such
 // fixes are declared only in a recipe.
