@@ -73,3 +73,15 @@ anchors:
 - hunk: placer/call
   at: "partitionAssignments = clusterControl"
   replace: "clusterControl.replicaPlacer()"
+# Fixes a defect that Kafka has had since 4.4.0.
+- hunk: cordon/declare
+  releases: ">=4.4"
+  before: "void validateManualPartitionAssignment("
+- hunk: cordon/call
+  releases: ">=4.4"
+  at: "validateManualPartitionAssignment(targetAssignment, OptionalInt.empty());"
+  replace: "validateManualPartitionAssignment(targetAssignment, OptionalInt.empty())"
+- hunk: cordon
+  releases: ">=4.4"
+  at: "if (!clusterControl.brokerRegistrations().get(brokerId).hasUncordonedDirs())"
+  replace: "!clusterControl.brokerRegistrations().get(brokerId).hasUncordonedDirs()"

@@ -103,3 +103,25 @@ replicaPlacer(topic.name())
 // region elr-index: Kafka leaves stale ELR entries, which block broker registration after a topic deletion
 clusterControl.brokerRegistrations().keySet().forEach(id -> brokersToElrs.removeTopicEntryForBroker(topic.id, id));
 // endregion
+
+// region cordon/declare: the present replicas of the partition whose reassignment is being validated
+private int[] reassignedFrom = Replicas.NONE;
+
+private void validateReassignment(PartitionRegistration partition, Runnable validation) {
+    reassignedFrom = partition.replicas;
+    try {
+        validation.run();
+    } finally {
+        reassignedFrom = Replicas.NONE;
+    }
+}
+
+// endregion
+
+// region cordon/call: an election changes the order of the replicas, even if one of them is on a cordoned broker
+validateReassignment(part, () -> UPSTREAM)
+// endregion
+
+// region cordon: a cordoned broker takes no new replica, but may keep one
+UPSTREAM && !Replicas.contains(reassignedFrom, brokerId)
+// endregion

@@ -250,6 +250,7 @@ var mutants = map[build][]mutant{
 			to:   "ArithmeticException",
 		},
 	},
+	minimal("4.4.0"): {{hook: "cordon", test: "PlacementTest#aCordonedBrokerKeepsItsReplicasButGetsNoMore"}},
 	full(brokerVersion): {
 		{
 			hook: "epoch-ends",

@@ -69,6 +69,7 @@ func newMutantRunner(t *testing.T, b build, pending []mutant) *mutantRunner {
 		brokerVersion:    {"controller", "partition", "channel"},
 		zooKeeperVersion: {"zookeeper"},
 		"4.3.1":          {"channel"},
+		"4.4.0":          {"controller"},
 	}
 	h.compileTests(t, append(extra[b.version], "rules")...)
 	var tests []string

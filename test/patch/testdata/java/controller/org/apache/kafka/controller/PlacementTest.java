@@ -117,7 +117,7 @@ class PlacementTest {
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "kafka.version", matches = "4\\.3\\..*", disabledReason = "no cordons before 4.3")
+    @EnabledIfSystemProperty(named = "kafka.version", matches = "4\\.[3-9]\\..*", disabledReason = "no cordons before 4.3")
     void fullReplicasAvoidObserverBrokersWhateverIsCordoned() throws Exception {
         Controller c = Controller.inRacks("abcdd");
         c.set("observer.broker.ids", "4,5");
@@ -133,6 +133,17 @@ class PlacementTest {
         c.place("one-full-left", Errors.INVALID_REPLICATION_FACTOR, 1, 2);
         c.cordon(2);
         c.place("only-observers-left", Errors.INVALID_REPLICATION_FACTOR, 1, 2);
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "kafka.version", matches = "4\\.[4-9]\\..*", disabledReason = "not checked before 4.4")
+    void aCordonedBrokerKeepsItsReplicasButGetsNoMore() throws Exception {
+        Controller c = Controller.inRacks("abcd");
+        c.create("t", new int[][] {{1, 2, 3}});
+        c.cordon(1);
+        c.cordon(4);
+        assertEquals(Errors.NONE, c.reassign("t", List.of(3, 1, 2)));
+        assertEquals(Errors.INVALID_REPLICA_ASSIGNMENT, c.reassign("t", List.of(3, 1, 2, 4)));
     }
 
     /** Returns the number of full replicas of a partition that is added to one with two, and an observer. */
