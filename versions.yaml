@@ -144,6 +144,13 @@ releases:
   class-release: 17
   sources: [maven, git]
   status: supported
+- version: 4.2.2
+  tag: 4.2.2
+  modes: [kraft]
+  scala: ["2.13"]
+  class-release: 17
+  sources: [maven, git]
+  status: supported
 - version: 4.3.0
   tag: 4.3.0
   modes: [kraft]
@@ -153,6 +160,20 @@ releases:
   status: supported
 - version: 4.3.1
   tag: 4.3.1
+  modes: [kraft]
+  scala: ["2.13"]
+  class-release: 17
+  sources: [maven, git]
+  status: supported
+- version: 4.3.2
+  tag: 4.3.2
+  modes: [kraft]
+  scala: ["2.13"]
+  class-release: 17
+  sources: [maven, git]
+  status: supported
+- version: 4.4.0
+  tag: 4.4.0
   modes: [kraft]
   scala: ["2.13"]
   class-release: 17

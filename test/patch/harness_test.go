@@ -29,7 +29,7 @@ import (
 )
 
 // withTestJars lists the Kafka versions whose test jars are pinned.
-var withTestJars = []string{"3.7.1", "3.9.2", "4.1.0", "4.3.1"}
+var withTestJars = []string{"3.7.1", "3.9.2", "4.1.0", "4.3.1", "4.4.0"}
 
 const metadataSources = "metadata/src/main/java/"
 

@@ -183,7 +183,9 @@ func testClasses(t *testing.T, plan *patch.Plan, version, module string) []strin
 	t.Helper()
 	var entries, names []string
 	for _, a := range maventest.Resolve(t.Context(), t, version, "test", func(c maven.Coordinates) bool {
-		return c.Classifier == "test" && c.Artifact == compile.ArtifactOf(module, "2.13")
+		// The tests of a class that has moved to storage can stay in core for some versions.
+		isFormerModule := module == "storage" && c.Artifact == compile.ArtifactOf("core", "2.13")
+		return c.Classifier == "test" && (c.Artifact == compile.ArtifactOf(module, "2.13") || isFormerModule)
 	}) {
 		j, err := jar.Open(a.Path)
 		require.NoError(t, err)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/Masterminds/semver/v3"
 	"github.com/samber/lo"
 
 	"observer-patch/internal/upstream/versions"
@@ -106,12 +107,20 @@ func testRoots(r versions.Release) []Coordinates {
 	console := "1.10.2"
 	var out []Coordinates
 	if r.Version.Major() >= 4 {
-		modules = append(modules, "kafka-test-common-runtime", "kafka-test-common-internal-api", "kafka-share-coordinator")
+		modules = append(modules, "kafka-share-coordinator")
 		console = "1.13.1"
 		// This module has its test utilities in the main jar.
 		out = append(out, jar(kafka, "kafka-test-common-runtime", v))
 	}
 
+	if r.Version.GreaterThanEqual(semver.MustParse("4.4.0-0")) { // the utilities have moved out of the test jars
+		out = append(out, jar(kafka, "kafka-test-common-internal-api", v))
+		for _, m := range append(lo.Without(modules, "kafka_2.13"), "kafka-coordinator-common") {
+			out = append(out, classified(m, v, "test-fixtures"))
+		}
+	} else if r.Version.Major() == 4 {
+		modules = slices.Insert(modules, len(modules)-1, "kafka-test-common-runtime", "kafka-test-common-internal-api")
+	}
 	for _, m := range modules {
 		out = append(out, classified(m, v, "test"))
 	}
