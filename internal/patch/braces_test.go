@@ -23,10 +23,10 @@ func twoLayers(small, large string) texts {
 		// The hook of the later layer comes first, so that the first hunk differs between the profiles.
 		barnAnchors: "file: " + barnFile + "\nanchors:\n- hunk: large\n  " + place.Replace(large) +
 			"\n- hunk: small\n  " + place.Replace(small) + "\n",
-		barnHunks: "// region small: in both profiles\nsmall()\n// endregion\n" +
-			"// region large: in the full profile\nlarge()\n// endregion\n",
-		anchor.SeriesFile: "minimal: one\nlayers:\n- {name: one, subject: s, message: m, hooks: [small]}\n" +
-			"- {name: two, subject: s, message: m, hooks: [large]}\n",
+		barnHunks:             "// region small: in both profiles\nsmall()\n// endregion\n",
+		fullBarnHunks:         "// region large: in the full profile\nlarge()\n// endregion\n",
+		anchor.SeriesFile:     "layers: [{name: one, subject: s, message: m, hooks: [small]}]",
+		anchor.FullSeriesFile: "layers: [{name: two, subject: s, message: m, hooks: [large]}]",
 	}
 }
 
@@ -170,16 +170,16 @@ func TestHunksAtOneLineShareTheirBraces(t *testing.T) {
 	}
 }
 
-func TestImportKeepsStandIns(t *testing.T) {
+func TestImportKeepsTheReplacedHunk(t *testing.T) {
 	data := twoLayers("after", "after")
-	data["patches/stand-ins/core/Barn.scala"] = "// region large: a simpler version\nmedium()\n// endregion\n"
+	data[barnHunks] += "// region large: a simpler version\nmedium()\n// endregion\n"
 	sources := barnWith("    if (early)\n      feed(hens)\n")
 	plan, tree := planFarm(t, sources, data, "4.4.0")
 	tree[barnFile] = strings.Replace(conflictPattern.ReplaceAllString(tree[barnFile], "$1"), "large()", "larger()", 1)
 
 	_, err := plan.Import(sources.fs(), tree.fs(), data.fs(), nil)
 
-	assert.ErrorContains(t, err, "stand-in of hook large")
+	assert.ErrorContains(t, err, "its version of hook large")
 }
 
 func TestImportExplainsWhereBracesGo(t *testing.T) {

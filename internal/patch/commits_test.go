@@ -15,8 +15,7 @@ import (
 // import_test.go defines (farmSources and farmData). That patch has the hooks "fox" and "lock", and adds the class Fox.
 
 // farmSeries lists the layers in the opposite order to their hunks in the source file.
-const farmSeries = `minimal: night
-layers:
+const farmSeries = `layers:
 - {name: night, subject: Lock up, message: It is late., hooks: [lock]}
 - {name: loss, subject: Count again, message: Hens are missing., hooks: [fox]}
 - {name: culprit, subject: Add the fox, message: It is sly., classes: [Fox]}
@@ -99,12 +98,6 @@ func TestInvalidLayers(t *testing.T) {
 	for _, test := range []struct{ name, old, new, want string }{
 		{name: "no file", want: "is missing"},
 		{name: "a misspelled key", old: "hooks:", new: "hoks:", want: "hoks"},
-		{
-			name: "the minimal profile ends at an unknown layer",
-			old:  "minimal: night",
-			new:  "minimal: day",
-			want: `minimal: "day"`,
-		},
 		{name: "a hook without a layer", old: "[lock]", new: "[]", want: "hook lock is in no layer"},
 		{name: "a class for other Kafka versions is in no layer", old: "[Fox]", new: "[]", want: "class Fox is in no layer"},
 		{name: "a hook in two layers", old: "[lock]", new: "[lock, fox]", want: "in layer night and again in loss"},

@@ -454,17 +454,17 @@ func (im *importer) derivePlace(b *block, hook anchor.Hook, above, below []*bloc
 
 // importClasses adds the new and edited classes to files, under their paths in patches/.
 func (im *importer) importClasses(files map[string][]byte) error {
-	older := map[string]anchor.Substitutions{}
+	known := map[string]anchor.FileHooks{}
 	for _, f := range im.catalog.For(im.plan.Target) {
 		if f.New != nil && im.classes[f.Path] == nil {
-			return fmt.Errorf("%s is missing; to remove the class, delete %s", f.Path, anchor.PatchFile(f.Path))
+			return fmt.Errorf("%s is missing; to remove the class, delete %s", f.Path, f.Source)
 		}
-		older[f.Path] = f.Older
+		known[f.Path] = f
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(im.classes)) {
 		text := im.classes[name]
-		file := anchor.PatchFile(name)
+		file := cmp.Or(known[name].Source, anchor.PatchFile(name))
 		if want, _ := anchor.NewClassPath(file, text); want != name {
 			return fmt.Errorf("%s: the package clause does not match the directory; correct one of them", name)
 		}
@@ -475,7 +475,7 @@ func (im *importer) importClasses(files map[string][]byte) error {
 		if hasOtherClass || files[file] != nil {
 			return fmt.Errorf("%s: %s already belongs to another class; rename the new one", name, file)
 		}
-		if stored := older[name].Undo(string(old), string(text)); stored != string(old) {
+		if stored := known[name].Older.Undo(string(old), string(text)); stored != string(old) {
 			files[file] = []byte(stored)
 		}
 	}
@@ -535,13 +535,13 @@ func (im *importer) checkMinimal(catalog *anchor.Catalog, full Tree) error {
 	for _, f := range im.catalog.Minimal().For(im.plan.Target) {
 		for _, hook := range f.Hooks {
 			if kept[hook.ID]--; kept[hook.ID] < 0 && hook.Place.Op != anchor.Import {
-				return fmt.Errorf("the minimal profile would lose the stand-in of hook %s, at %s; import the hunk with its "+
-					"code unchanged, and then split both it and its stand-in by 'releases'", hook.ID, hook.HunkPos)
+				return fmt.Errorf("the minimal profile would lose its version of hook %s, at %s; import the hunk with its "+
+					"code unchanged, and then split both versions by 'releases'", hook.ID, hook.HunkPos)
 			}
 		}
 	}
 
-	const advice = "each hunk must be complete without the hunks of later layers"
+	const advice = "each hunk must be complete without the hunks of the full profile"
 	for _, minimal := range plan.Tree.Files {
 		i := slices.IndexFunc(full.Files, func(f File) bool { return f.Path == minimal.Path })
 		if minimal.Before == nil || i < 0 {

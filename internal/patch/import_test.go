@@ -24,8 +24,9 @@ const (
 	gateFile = "storage/api/src/main/java/farm/Gate.java"
 	foxFile  = "core/src/main/java/farm/Fox.java"
 
-	barnAnchors = "anchors/Barn.yaml"
-	barnHunks   = "patches/core/Barn.scala"
+	barnAnchors   = "anchors/Barn.yaml"
+	barnHunks     = "patches/core/Barn.scala"
+	fullBarnHunks = "patches/full/core/Barn.scala"
 )
 
 // texts maps file paths to their contents.

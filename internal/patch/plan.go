@@ -35,12 +35,6 @@ type Plan struct {
 // NewPlan applies a target's hooks to upstream's sources in fsys. Anchors that do not match are reported by
 // [Plan.Err], not here.
 func NewPlan(fsys fs.FS, catalog *anchor.Catalog, target versions.Target) (*Plan, error) {
-	if target.Profile == versions.Minimal {
-		if _, err := catalog.Layers(); err != nil {
-			return nil, fmt.Errorf("the minimal profile needs a valid list of layers: %w", err)
-		}
-	}
-
 	plan := &Plan{Target: target, Lost: catalog.Lost(target)}
 	for _, f := range catalog.For(target) {
 		src, err := fs.ReadFile(fsys, f.Path)
@@ -56,7 +50,7 @@ func NewPlan(fsys fs.FS, catalog *anchor.Catalog, target versions.Target) (*Plan
 				Hook:  anchor.ClassName(f.Path),
 				Path:  f.Path,
 				Cause: anchor.Patched,
-				Pos:   anchor.PatchFile(f.Path),
+				Pos:   f.Source,
 			})
 			continue
 		case missing:

@@ -1,10 +1,10 @@
 package patch_test
 
 import (
-	"slices"
 	"testing"
 
 	"github.com/Masterminds/semver/v3"
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -14,83 +14,90 @@ import (
 	"observer-patch/internal/upstream/versions"
 )
 
-// The patch is divided into layers. The minimal profile consists of the first layers only, and can use stand-ins:
-// simpler substitutes for the code of later layers. The tests use the miniature sources and patch that import_test.go
-// defines (farmSources and farmData). That patch has the hooks "fox" and "lock", and adds the class Fox.
+// The tests use the miniature sources and patch that import_test.go defines (farmSources and farmData). That patch has
+// the hooks "fox" and "lock", and adds the class Fox.
 
-const barnStandIns = "patches/stand-ins/core/Barn.scala"
-
-var farmStandIns = []textEdit{
-	{file: barnStandIns, new: "// region fox: one hen is always missing\n(UPSTREAM - 1)\n// endregion\n"},
-	{file: "patches/stand-ins/core/Fox.java", new: "package farm;\n\nclass Fox { }\n"},
+// farmInFull returns farmData with a full profile, which replaces the hook fox and the class, and adds a hook.
+func farmInFull(t *testing.T, edits ...textEdit) texts {
+	t.Helper()
+	return farmData.edited(t, []textEdit{
+		{file: anchor.SeriesFile, new: farmSeries},
+		{file: barnAnchors, old: "- hunk: lock", new: "- hunk: bark\n  before: \"total + extra\"\n- hunk: lock"},
+		{file: fullBarnHunks, new: "// region fox: one hen is always missing\n(UPSTREAM - 1)\n// endregion\n" +
+			"// region bark: the dog wakes up\nbark()\n// endregion\n"},
+		{file: fullFox, new: "package farm;\n\nclass Fox { }\n"},
+		{file: anchor.FullSeriesFile, new: "layers: [{name: dog, subject: s, message: m, hooks: [fox, bark], classes: [Fox]}]"},
+	}).edited(t, edits)
 }
 
-func farmCatalog(t *testing.T, edits ...textEdit) (*anchor.Catalog, error) {
-	t.Helper()
-	data := farmData.edited(t, []textEdit{{file: anchor.SeriesFile, new: farmSeries}}).edited(t, edits)
-	return anchor.ReadCatalog(data.fs())
-}
+const fullFox = "patches/full/core/Fox.java"
 
-func planMinimalFarm(t *testing.T, edits ...textEdit) (*patch.Plan, error) {
+func planMinimalFarm(t *testing.T, data texts) *patch.Plan {
 	t.Helper()
-	catalog, err := farmCatalog(t, edits...)
-	if err != nil {
-		return nil, err
-	}
-	return patch.NewPlan(farmSources.fs(), catalog, versions.Target{
+	catalog, err := anchor.ReadCatalog(data.fs())
+	require.NoError(t, err)
+	plan, err := patch.NewPlan(farmSources.fs(), catalog, versions.Target{
 		Release: versions.Release{Version: semver.MustParse("4.1.0")},
 		Mode:    versions.KRaft,
 		Profile: versions.Minimal,
 	})
+	require.NoError(t, err)
+	return plan
 }
 
-func TestMinimalProfileHasOnlyItsLayers(t *testing.T) {
-	plan, err := planMinimalFarm(t, textEdit{file: barnAnchors, old: "val total =", new: "val gone ="})
-	require.NoError(t, err)
-	require.NoError(t, plan.Err(), "an anchor of a later layer need not match")
-	assert.Equal(t, []string{"lock"}, plan.Tree.Hooks())
+func TestTheFullProfileDoesNotAffectTheDefaultOne(t *testing.T) {
+	plan := planMinimalFarm(t, farmInFull(t, textEdit{file: barnAnchors, old: "total + extra", new: "gone"}))
+	require.NoError(t, plan.Err(), "an anchor of the full profile need not match")
+
+	_, want := planFarm(t, farmSources, farmData, "4.1.0")
+	assert.Equal(t, want, farmSources.with(plan.Tree))
 }
 
-func TestSeriesGoesFromTheStandInsToTheFullProfile(t *testing.T) {
-	minimal, err := planMinimalFarm(t, farmStandIns...)
-	require.NoError(t, err)
-	assert.Contains(t, farmSources.with(minimal.Tree)[barnFile], "(hens - 1)")
-	assert.Contains(t, farmSources.with(minimal.Tree)[foxFile], "class Fox { }")
+func TestSeriesGoesFromTheDefaultProfileToTheFullOne(t *testing.T) {
+	data := farmInFull(t)
+	plan, full := planFarm(t, farmSources, data, "4.1.0")
+	assert.Contains(t, full[barnFile], "(hens - 1)")
+	assert.Contains(t, full[foxFile], "class Fox { }")
 
-	commits, err := farmCommits(t, "4.1.0", farmStandIns...)
+	commits, err := plan.Commits(farmSources.fs(), lo.Must(anchor.ReadCatalog(data.fs())))
 	require.NoError(t, err)
-	assert.Equal(t, farmSources.with(minimal.Tree), applyCommits(t, farmSources, commits[:1]))
-
-	_, full := planFarm(t, farmSources, farmData, "4.1.0")
+	assert.Equal(t, farmSources.with(planMinimalFarm(t, data).Tree), applyCommits(t, farmSources, commits[:3]))
 	assert.Equal(t, full, applyCommits(t, farmSources, commits))
 }
 
-func TestMinimalProfileRefusesAnUnclearCatalog(t *testing.T) {
+func TestEachProfileListsItsOwnCode(t *testing.T) {
 	for name, mistake := range map[string]textEdit{
-		"a hook without a layer":  {file: anchor.SeriesFile, old: "[fox]", new: "[]"},
-		"no series":               {file: anchor.SeriesFile},
-		"a stand-in for no hunk":  {file: barnStandIns, old: "region fox", new: "region wolf"},
-		"a stand-in for no class": {file: "patches/stand-ins/core/Wolf.java", new: "package farm;\n"},
+		"a replaced hook is missing":     {file: anchor.SeriesFile, old: "[fox]", new: "[]"},
+		"a replacing hook is missing":    {file: anchor.FullSeriesFile, old: "fox, ", new: ""},
+		"a hook of the other profile":    {file: anchor.SeriesFile, old: "[fox]", new: "[fox, bark]"},
+		"the full profile has no layers": {file: anchor.FullSeriesFile},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := planMinimalFarm(t, slices.Concat(farmStandIns, []textEdit{mistake})...)
+			_, err := lo.Must(anchor.ReadCatalog(farmInFull(t, mistake).fs())).Layers()
 			assert.ErrorContains(t, err, mistake.file)
 		})
 	}
 }
 
-func TestDigestCoversWhereTheMinimalProfileEnds(t *testing.T) {
-	short, err := farmCatalog(t)
-	require.NoError(t, err)
-	long, err := farmCatalog(t, textEdit{file: anchor.SeriesFile, old: "minimal: night", new: "minimal: loss"})
-	require.NoError(t, err)
-	assert.NotEqual(t, short.Digest(), long.Digest())
+func TestImportChangesTheFileThatTheCodeComesFrom(t *testing.T) {
+	data := farmInFull(t)
+	plan, tree := planFarm(t, farmSources, data, "4.1.0")
+	for file, edit := range map[string]textEdit{
+		fullBarnHunks: {file: barnFile, old: "hens - 1", new: "hens - 2"},
+		barnHunks:     {file: barnFile, old: "hide(", new: "bury("},
+		fullFox:       {file: foxFile, old: "{ }", new: "{ int age; }"},
+	} {
+		changes, err := plan.Import(farmSources.fs(), tree.edited(t, []textEdit{edit}).fs(), data.fs(), nil)
+		require.NoError(t, err)
+		require.Len(t, changes.Files, 1)
+		assert.Equal(t, file, changes.Files[0].Path)
+	}
 }
 
-// An import would overwrite the full profile's code with the stand-ins.
+// An import would overwrite the full profile's code with that of the default one.
 func TestMinimalTreeIsNotImported(t *testing.T) {
-	plan, err := planMinimalFarm(t, farmStandIns...)
-	require.NoError(t, err)
-	_, err = plan.Import(farmSources.fs(), farmSources.with(plan.Tree).fs(), farmData.fs(), nil)
+	data := farmInFull(t)
+	plan := planMinimalFarm(t, data)
+	_, err := plan.Import(farmSources.fs(), farmSources.with(plan.Tree).fs(), data.fs(), nil)
 	assert.Equal(t, errkind.Invalid, errkind.Of(err))
 }

@@ -86,8 +86,8 @@ func TestAChangeOutdatesOnlyTheTargetsThatItAffects(t *testing.T) {
 		name, file string
 		want       []string
 	}{
-		{"a class of the full profile", "patches/metadata/ObserverHold.java", []string{names[0], names[2]}},
-		{"a hunk of the full profile", "patches/core/TransactionCoordinator.scala", []string{names[0], names[2]}},
+		{"a class of the full profile", "patches/full/metadata/ObserverHold.java", []string{names[0], names[2]}},
+		{"a hunk of the full profile", "patches/full/core/TransactionCoordinator.scala", []string{names[0], names[2]}},
 		{"a class of both profiles", "patches/metadata/ObserverIds.java", names},
 		{"a hunk for ZooKeeper", "patches/core/KafkaController.scala", names[:2]},
 	} {

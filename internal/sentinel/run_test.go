@@ -34,7 +34,7 @@ func (f *farm) checker(t *testing.T, steps ...sentinel.Step) *sentinel.Checker {
 			Data: []byte("file: " + barn + "\nanchors:\n- hunk: fox\n  in: class Barn\n  before: feed(\n"),
 		},
 		"patches/core/Barn.scala": {Data: []byte("// region fox: the fox is near\nbark()\n// endregion\n")},
-		anchor.SeriesFile:         {Data: []byte("minimal: a\nlayers: [{name: a, subject: b, message: c, hooks: [fox]}]")},
+		anchor.SeriesFile:         {Data: []byte("layers: [{name: a, subject: b, message: c, hooks: [fox]}]")},
 	})
 	require.NoError(t, err)
 	return &sentinel.Checker{

@@ -5,10 +5,6 @@
 ObserverState.describe(resource, configResult)
 // endregion
 
-// region config-describe: avoid copying all cluster defaults for each entry, as there may be many topic overrides
-dynamicConfig.dynamicDefaultConfigsNamed(synonyms)
-// endregion
-
 // region config-type: give observer configs a type, because DescribeConfigs hides the values of untyped configs
 if (ObserverConfig.isObserverKey(name)) Some(ConfigDef.Type.STRING) else UPSTREAM
 // endregion

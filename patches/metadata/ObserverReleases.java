@@ -1,57 +1,94 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 
 /**
- * Parses truncation approvals, which the code and the config key call "releases". An approval allows a replica that
- * {@link ObserverTruncationGuard} has stopped to truncate its diverged records and resume fetching.
+ * The decisions with which an operator has given up committed records. observerctl stores them as comma-separated lists
+ * in cluster defaults, and splits a long list across several values of N. An invalid entry is ignored.
  *
- * <p>Each cluster default observer.release.N lists entries of the form BROKER:TOPIC_ID:PARTITION:LEADER_EPOCH. A long
- * list is split across several values of N. The epoch must be the partition's current one, so a leftover approval
- * cannot apply to a later loss. The topic id prevents it from applying to a new topic with the same name.
+ * <ul>
+ * <li>observer.note.accepted.N lists BROKER:TOPIC_ID:PARTITION:LEADER_EPOCH. That replica may follow the leader of that
+ * epoch. A leader cannot lose records within its epoch, so the entry does not cover a later loss.
+ * <li>observer.note.elected.N lists TOPIC_ID/ELECTION/ELECTION..., where each {@link Election} is
+ * PARTITION:LEADER_EPOCH:END@LAST_EPOCH. Until the election is known to have taken place, it has :BROKER instead of
+ * the last part, and applies only while that broker leads right after LEADER_EPOCH.
+ * </ul>
  */
-public final class ObserverReleases {
-    private static final Pattern KEY = Pattern.compile("observer\\.release\\.\\d+");
-    private static final Pattern ENTRY = Pattern.compile("\\d{1,10}:[\\w-]{22}:\\d{1,10}:\\d{1,10}");
+final class ObserverReleases {
+    /** An election after the given leader epoch, of a log that had the given end offset and last epoch. */
+    static final class Election {
+        final long epoch;
+        final long end;
+        private final String winner;
+        private final long lastEpoch;
 
-    private static ObserverReleases current;
+        private Election(Matcher entry) {
+            epoch = Long.parseLong(entry.group(2));
+            end = Long.parseLong(entry.group(3));
+            winner = entry.group(4);
+            lastEpoch = entry.group(5) == null ? -1 : Long.parseLong(entry.group(5));
+        }
 
-    private final ObserverConfig config;
-    private final Set<String> entries;
+        /** Whether a leader's answer to OffsetsForLeaderEpoch describes the end of the elected log. */
+        boolean endsAt(int answerEpoch, long answerEnd) {
+            return answerEnd == end && answerEpoch >= lastEpoch;
+        }
 
-    private ObserverReleases(ObserverConfig config) {
-        this.config = config;
-        entries = config.configs.entrySet().stream()
-            .filter(entry -> isRelease(entry.getKey()) && problem(entry.getValue()) == null)
-            .flatMap(entry -> Arrays.stream(entry.getValue().split(",")))
-            .collect(Collectors.toSet());
+        /**
+         * The winner can also lead after an old leader has returned. It then has more than it had in the plan, or leads
+         * a later epoch than the two that the new order of the replicas and the election take.
+         */
+        boolean hasTakenPlace(int leaderId, int leaderEpoch, long leaderEnd) {
+            return winner == null || winner.equals(":" + leaderId) && leaderEnd <= end && leaderEpoch <= epoch + 2;
+        }
     }
 
-    public static synchronized ObserverReleases current() {
-        ObserverConfig config = ObserverConfig.current();
-        if (current == null || current.config != config) current = new ObserverReleases(config);
+    private static final Pattern ELECTION = Pattern.compile("(\\d{1,10}):(\\d{1,10}):(\\d{1,18})(?:(:\\d+)|@(\\d{1,10}))?");
+    private static ObserverReleases current;
+
+    private final ObserverConfig config = ObserverConfig.current;
+    private final Set<String> accepted = new HashSet<>();
+    private final Map<String, List<Election>> elections = new HashMap<>();
+
+    private ObserverReleases() {
+        config.configs.forEach((key, value) -> {
+            List<String> entries = Arrays.asList(value.split(","));
+            if (key.startsWith("observer.note.accepted.")) accepted.addAll(entries);
+            if (key.startsWith("observer.note.elected.")) entries.forEach(this::addElections);
+        });
+    }
+
+    private void addElections(String ofTopic) {
+        String[] parts = ofTopic.split("/");
+        for (int i = 1; i < parts.length; i++) {
+            Matcher entry = ELECTION.matcher(parts[i]);
+            if (!entry.matches()) continue;
+            elections.computeIfAbsent(parts[0] + ":" + entry.group(1), key -> new ArrayList<>()).add(new Election(entry));
+        }
+    }
+
+    static synchronized ObserverReleases current() {
+        if (current == null || current.config != ObserverConfig.current) current = new ObserverReleases();
         return current;
     }
 
-    public boolean isEmpty() {
-        return entries.isEmpty();
+    /** @param partition TOPIC_ID:PARTITION */
+    boolean isAccepted(int brokerId, String partition, int leaderEpoch) {
+        return accepted.contains(brokerId + ":" + partition + ":" + leaderEpoch);
     }
 
-    public boolean contains(int brokerId, String topicId, int partition, int leaderEpoch) {
-        return entries.contains(brokerId + ":" + topicId + ":" + partition + ":" + leaderEpoch);
-    }
-
-    static boolean isRelease(String key) {
-        return KEY.matcher(key).matches();
-    }
-
-    /** Returns why a value is invalid, or null. */
-    static String problem(String value) {
-        boolean isValid = Arrays.stream(value.split(",", -1)).allMatch(entry -> ENTRY.matcher(entry).matches());
-        return isValid ? null : "Expected comma-separated BROKER:TOPIC_ID:PARTITION:LEADER_EPOCH";
+    /** @param partition TOPIC_ID:PARTITION */
+    List<Election> electionsOf(String partition) {
+        return elections.getOrDefault(partition, Collections.emptyList());
     }
 }

@@ -1,215 +1,274 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 package org.apache.kafka.metadata.observer;
 
-import org.apache.kafka.metadata.observer.ObserverLineage.Verdict;
+import org.apache.kafka.common.message.OffsetForLeaderEpochResponseData.EpochEndOffset;
+import org.apache.kafka.metadata.observer.ObserverReleases.Election;
 
-import java.util.Arrays;
-import java.util.Locale;
-import java.util.function.Consumer;
+import java.io.File;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.StandardOpenOption;
+import java.util.List;
+import java.util.Optional;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
 
 /**
- * Decides what the local replica of a partition does with records that its leader lacks.
+ * Enforces one rule for the local replica of a partition: while the cluster has an observer list, it deletes no
+ * committed records unless an operator has given them up.
  *
- * <p>After a power loss or a disk replacement, a leader can return with fewer records than it acknowledged. An observer
- * may then hold the last copy, so it saves the diverged records (its "tail") and stops fetching. An operator can then
- * elect the observer, or approve the truncation, which the code calls a "release".
+ * <p>After a power loss or a disk replacement, a leader can lack committed records. Kafka would truncate the followers
+ * to match it. A guarded replica stops instead, and records that in the file observer-refusal. It then neither fetches
+ * nor truncates, until it is elected or {@link ObserverReleases} has a decision that covers its records.
+ *
+ * <p>Only the replica's fetcher changes the refusal. Kafka removes that fetcher before it changes the leader.
  */
 public final class ObserverTruncationGuard {
-    public enum Truncation {
-        /** Truncate, as Kafka does. */
-        DISCARD,
-        /** Try to save the records as uncommitted ones, which are not reported as a loss. Truncate in any case. */
-        SAVE_UNCOMMITTED,
-        /** Save the records, then truncate. */
-        SAVE,
-        /** Save the records, keep the log and stop fetching, so that an operator can elect this replica. */
-        SAVE_AND_STOP
+    /** The local log. */
+    public interface Log {
+        /** Returns TOPIC_ID:PARTITION. */
+        String partition();
+        File dir();
+        long endOffset();
+        long highWatermark();
+        /** Returns -1 if the log has no leader epochs. */
+        int lastEpoch();
+        /** Returns this log's answer to OffsetsForLeaderEpoch. */
+        EpochEndOffset endOfEpoch(int epoch);
+        /** Whether there is a record in [from, until). */
+        boolean hasRecords(long from, long until);
+        boolean isCompacted();
+        boolean allowsUncleanElections();
+        /** Starts over; see {@link ObserverOldCopy#keep}. */
+        void empty(long end);
     }
 
-    /** The state of a stopped replica's diverged records. An approval takes effect only in the state SAVED. */
-    public enum Tail {
-        SAVING,
-        SAVED,
-        /** Saving has failed. */
-        UNSAVED,
-        /** The cleaner may have removed older values of the tail's keys, which a truncation would not bring back. */
-        COMPACTED
+    /** The broker that the replica follows. */
+    public interface Leader {
+        int id();
+        int epoch();
+        /** Whether the leader has a record in [from, until). Empty until it has answered that question. */
+        Optional<Boolean> hasRecords(long from, long until);
     }
 
-    /** The leader epoch in which a replica stopped fetching, and the offset at which its log diverges. */
-    public static final class Stop {
-        public final int leaderEpoch;
-        public final long from;
-        private final Runnable resume;
-        private final Consumer<Stop> retry;
+    /** The content of the file is LEADER_EPOCH:FORK:LAST_EPOCH. LAST_EPOCH is the log's, at the time of the refusal. */
+    private static final Pattern REFUSAL = Pattern.compile("(\\d{1,9}):(\\d{1,18}):(\\d{1,9})\n");
+    private static final long NOT_STOPPED = Long.MAX_VALUE;
+    /** The fork of a damaged file, until the leader has answered. */
+    private static final long UNKNOWN = -1;
+    private static final int NEVER = Integer.MIN_VALUE;
 
-        private Stop(int leaderEpoch, long from, Runnable resume, Consumer<Stop> retry) {
-            this.leaderEpoch = leaderEpoch;
-            this.from = from;
-            this.resume = resume;
-            this.retry = retry;
-        }
-
-        /** Returns the value of observer.state.diverged.TOPIC-PARTITION. */
-        public String describe(Tail tail) {
-            return leaderEpoch + ":" + from + ":" + tail.name().toLowerCase(Locale.ROOT);
-        }
-    }
-
-    private static final int NO_EPOCH = -1;
-    /** One of these configs exists from an unclean election until observerctl has finished the recovery. */
-    private static final String[] RECOVERY_NOTES = {"observer.note.recovery.0", "observer.note.quorum-recovered"};
-
-    private volatile int leaderEpoch = NO_EPOCH;
-    private volatile boolean hasLeader;
-    private volatile boolean isCleanSuccession;
-    /** Since this epoch, every leader is known to have taken over from its predecessor in a clean election. */
-    private volatile int cleanSinceEpoch;
-    private volatile Stop stop;
-    private volatile boolean guardsFullReplica;
+    private final int brokerId;
+    private final Log log;
+    private final ObserverGaps gaps;
+    private volatile boolean isLoaded;
 
     /**
-     * Call on every partition state change, on both leaders and followers, under the partition's write lock.
-     *
-     * @param recovering whether the controller has marked the election as unclean (KIP-704)
-     * @param leads whether this broker is the new leader. If so, it cannot have missed an unclean election in the
-     *     epochs that it has not seen, because that would have removed it from the ISR.
+     * The highest high watermark that this log has had. Kafka's own is not enough: it is five seconds old after a
+     * crash, and a follower lowers it to that of a leader that has restarted.
      */
-    public void onPartitionState(int newEpoch, boolean newHasLeader, boolean recovering, boolean leads) {
-        if (newEpoch == leaderEpoch) return;
-        boolean isClean = hasLeader && newHasLeader && !recovering;
-        isCleanSuccession = isClean && newEpoch == leaderEpoch + 1;
-        if (!isCleanSuccession && !(isClean && leads)) cleanSinceEpoch = newEpoch;
-        leaderEpoch = newEpoch;
-        hasLeader = newHasLeader;
+    private volatile long committed;
+    private final ObserverCell storedCommitted = new ObserverCell("observer-committed");
+
+    /** The first offset that a leader has lacked, and the leader epoch in which this replica has stopped. */
+    private volatile long fork = NOT_STOPPED;
+    private volatile int stoppedIn;
+    /** The file that has the current refusal. Null if it could not be written. */
+    private volatile File savedTo;
+
+    /** The leader epoch in which a decision has applied. It covers the remaining rounds of that truncation. */
+    private volatile int givenUpIn = NEVER;
+    /** The last epoch that this log may share with the leader of the epoch askIn; see {@link #epochToCompare}. */
+    private volatile int askFor;
+    private volatile int askIn = NEVER;
+
+    /** The last leader epoch in which an unfinished copy has asked for the records that its gaps depend on. */
+    private volatile int gapsCheckedIn = NEVER;
+    private volatile boolean leaderLacksThem;
+
+    public ObserverTruncationGuard(int brokerId, Log log, ObserverGaps gaps) {
+        this.brokerId = brokerId;
+        this.log = log;
+        this.gaps = gaps;
     }
 
-    /**
-     * Call on every partition state change on a follower. While an observer is in the ISR, full replicas are guarded
-     * too, whichever replica leads:
-     *
-     * <ol>
-     * <li>The full replicas fail in turn, and the promoted observer becomes the leader.
-     * <li>It loses its last records in a power failure, and is elected again.
-     * <li>A full replica that never had those records returns, catches up, and takes over from the observer.
-     * <li>The full replicas that have the records return.
-     * </ol>
-     *
-     * <p>A replica that has stopped remains guarded, because the observer must be stopped for the election.
-     */
-    public void onFollower(boolean hasObserverInIsr) {
-        guardsFullReplica = hasObserverInIsr || guardsFullReplica && stop != null;
+    /** Call once the log exists, with the high watermark of Kafka's checkpoint. */
+    public void load() {
+        setCommitted(Math.min(Math.max(storedCommitted.get(log.dir()), log.highWatermark()), log.endOffset()));
+        if (file().exists()) readRefusal();
+        isLoaded = true;
     }
 
-    /**
-     * Whether a replica stops fetching instead of truncating committed records. During a recovery, an operator has
-     * chosen the leader, so a full replica only saves them.
-     */
-    public boolean guards(ObserverRoles roles, int brokerId) {
-        return roles.isObserver(brokerId) || guardsFullReplica && !isRecoveryOpen(roles.topic.config);
+    public void onHighWatermark(long offset) {
+        if (isLoaded && (offset > committed || committed > log.endOffset())) setCommitted(offset);
     }
 
-    /** Whether this broker has seen the current leader take over from its predecessor in a clean election. */
-    public boolean isCleanSuccession() {
-        return isCleanSuccession;
-    }
-
-    /** In KRaft mode, the leader has all records that were committed in this leader epoch or later. */
-    public int cleanSinceEpoch() {
-        return cleanSinceEpoch;
-    }
-
-    /**
-     * Decides what to do with local records that the leader lacks.
-     *
-     * @param committed whether any of those records are below the local high watermark
-     * @param lastEpoch the leader epoch at the end of the local log
-     * @param uncleanElection the topic's unclean.leader.election.enable
-     * @param explainedByCompaction whether compaction, rather than data loss, can explain why the leader lacks an epoch
-     * @param verdict the result of {@link ObserverLineage#judge}
-     */
-    public Truncation onDivergence(ObserverRoles roles, int brokerId, boolean committed, int lastEpoch,
-                                   boolean uncleanElection, boolean explainedByCompaction, Verdict verdict) {
-        // If Kafka has restarted the fetcher, this decision replaces the last one.
-        stop = null;
-
-        if (committed && guards(roles, brokerId)) {
-            return uncleanElection || explainedByCompaction ? Truncation.SAVE : Truncation.SAVE_AND_STOP;
-        }
-        boolean routine = !uncleanElection && isRoutine(roles.topic.config, lastEpoch, verdict);
-        if (!roles.isObserver(brokerId)) {
-            // A full replica may have just been an observer, or may be the old leader returning after a failover.
-            boolean needed = committed || isRecoveryOpen(roles.topic.config) && !routine;
-            return needed && roles.topic.isConfigured() ? Truncation.SAVE : Truncation.DISCARD;
-        }
-        if (routine) return Truncation.DISCARD;
-        // A recovery examines all diverged records itself. After a quorum recovery, leader epochs may also repeat.
-        boolean isHarmless = verdict == Verdict.UNCOMMITTED && !isRecoveryOpen(roles.topic.config);
-        return isHarmless ? Truncation.SAVE_UNCOMMITTED : Truncation.SAVE;
-    }
-
-    /**
-     * Whether records above the high watermark need no copy. A follower's high watermark trails the leader's, so they
-     * may have been acknowledged. Clean elections rule that out, unless a broker has lost records in a power failure
-     * and remained in the ISR. ZooKeeper permits that. KRaft does so only if the broker registers before it is fenced.
-     */
-    private boolean isRoutine(ObserverConfig config, int lastEpoch, Verdict verdict) {
-        return config.isKRaft() && lastEpoch >= cleanSinceEpoch && lastEpoch < leaderEpoch
-            && verdict != Verdict.POSSIBLY_LOST;
-    }
-
-    /**
-     * Whether the truncation may be postponed while the records are saved. This requires a newer leader epoch. Within
-     * one epoch, the divergence becomes undetectable as soon as the leader's log grows past the end of the local log.
-     */
-    public boolean mayDelayTruncation(int lastEpoch) {
-        return lastEpoch != NO_EPOCH && lastEpoch < leaderEpoch;
-    }
-
-    /**
-     * Records that the replica has stopped fetching. It resumes after {@link #release}, or in the next leader epoch.
-     *
-     * @param from the offset from which the log differs from the leader's
-     * @param resume truncates the log to that offset, and starts the fetcher
-     * @param retry repeats a failed save, and resumes the replica if it stopped only because of that failure
-     */
-    public void onStop(int stoppedInEpoch, long from, Runnable resume, Consumer<Stop> retry) {
-        stop = new Stop(stoppedInEpoch, from, resume, retry);
-    }
-
-    /** Returns null unless the replica is stopped. */
-    public Stop stop() {
-        Stop last = stop;
-        return last != null && last.leaderEpoch == leaderEpoch ? last : null;
+    private void setCommitted(long offset) {
+        committed = offset;
+        if (offset != storedCommitted.get(log.dir())) storedCommitted.set(log.dir(), offset);
     }
 
     public boolean isStopped() {
-        return stop() != null;
+        return fork != NOT_STOPPED;
     }
 
-    /** Truncates a stopped replica and resumes fetching. The caller must prevent concurrent leader changes. */
-    public void release(Stop released) {
-        stop = null;
-        released.resume.run();
+    /** See {@link ObserverGaps}. Such a copy fetches from a new leader only after it has compared epochs with it. */
+    public boolean isUnfinished() {
+        return isLoaded && log.isCompacted() && log.endOffset() < gaps.end(log.dir());
     }
 
-    /** Retries a failed save. Call periodically, while preventing concurrent leader changes. */
-    public void retry() {
-        Stop stopped = stop();
-        if (stopped != null) stopped.retry.accept(stopped);
+    private boolean mustCheckGaps(int leaderEpoch) {
+        return gapsCheckedIn != leaderEpoch && isUnfinished() && log.lastEpoch() >= 0 && gaps.epoch(log.dir()) < leaderEpoch;
     }
 
-    /** Whether the replica must keep its log if saving fails. If false, it truncates as in unpatched Kafka. */
-    public boolean mustSave(ObserverRoles roles) {
-        return roles.observers.length > 0 || isRecoveryOpen(roles.topic.config);
+    public long committed() {
+        return committed;
     }
 
-    /** Call when the leader has answered a fetch without an error. */
-    public void onFetched() {
-        stop = null;
+    /** Returns the offset from which a stopped replica has records that a leader has lacked. */
+    public long fork() {
+        return Math.max(fork, 0);
     }
 
-    public static boolean isRecoveryOpen(ObserverConfig config) {
-        return Arrays.stream(RECOVERY_NOTES).anyMatch(config.configs::containsKey);
+    /**
+     * Returns the epoch that the fetcher asks the leader about. Kafka finds a fork in several rounds, and truncates
+     * after each (KIP-279). A stopped replica goes through the same rounds without truncating.
+     */
+    public int epochToCompare(int leaderEpoch, int lastEpoch) {
+        if (mustCheckGaps(leaderEpoch)) return gaps.epoch(log.dir());
+        return askIn == leaderEpoch ? askFor : lastEpoch;
+    }
+
+    /**
+     * Decides whether the replica may truncate its log to match the leader's. If not, the fetcher asks again later.
+     *
+     * @param answer the leader's last epoch up to the one that was compared, and its end offset. Both can be -1.
+     */
+    public boolean mayTruncate(Leader leader, EpochEndOffset answer) {
+        int leaderEpoch = leader.epoch();
+        if (mustCheckGaps(leaderEpoch)) {
+            leaderLacksThem = answer.endOffset() < gaps.end(log.dir());
+            gapsCheckedIn = leaderEpoch;
+            return false;
+        }
+
+        long leaderEnd = answer.endOffset() >= 0 ? answer.endOffset() : Math.min(fork(), log.endOffset());
+        EpochEndOffset own = log.endOfEpoch(answer.leaderEpoch());
+        long from = Math.min(leaderEnd, own.endOffset() >= 0 ? own.endOffset() : log.endOffset());
+        askIn = NEVER;
+        boolean hasInvalidGaps =
+            gapsCheckedIn == leaderEpoch && leaderLacksThem || from < Math.min(log.endOffset(), gaps.end(log.dir()));
+
+        // Old message formats have no epochs. If such a log were kept, the leader's records would be appended to it.
+        boolean isGuarded = ObserverConfig.hasList() && !log.allowsUncleanElections() && log.lastEpoch() >= 0;
+        if (isStopped() || isGuarded) {
+            List<Election> elections = electionsAfterThisLog(leader, leaderEnd);
+            long electedEnd = elections.stream().filter(election -> election.endsAt(answer.leaderEpoch(), leaderEnd))
+                .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);
+            boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
+            if (isAccepted || electedEnd != Long.MAX_VALUE) givenUpIn = leaderEpoch;
+
+            // If the leader's log is not known to be the elected one, only this round is allowed.
+            boolean isHarmless = givenUpIn == leaderEpoch || !elections.isEmpty() && from >= committed;
+            Optional<Boolean> isLoss = isHarmless ? Optional.of(false) : hasLost(leader, from, leaderEnd);
+            if (!isLoss.isPresent()) return false;
+            if (isLoss.get()) {
+                askFor = own.leaderEpoch();
+                if (0 <= askFor && askFor < answer.leaderEpoch()) askIn = leaderEpoch;
+                stop(leaderEpoch, from);
+                return false;
+            }
+
+            // Compaction can also hide a fork from the leader. And a cleaner, here or on the broker that this log was
+            // copied from, may have removed older values in favor of the records that are given up.
+            boolean mayHideFork = fork() < from && leaderEnd < electedEnd;
+            if (log.isCompacted() && (mayHideFork || hasInvalidGaps || log.hasRecords(from, committed)))
+                log.empty(isHarmless ? Math.min(from, fork()) : committed);
+            resume();
+        }
+        if (from < committed) setCommitted(Math.min(from, log.endOffset()));
+        if (hasInvalidGaps || log.lastEpoch() < 0 || !isGuarded) gaps.clear(log.dir());
+        leaderLacksThem = false;
+        return true;
+    }
+
+    /**
+     * Whether the leader has lost committed records after the offset "from". It has no later epoch before leaderEnd.
+     * That is harmless if it has nothing in between, because a copy of a compacted log can lack whole epochs. In any
+     * other log, such a gap is what a power loss has left of an unflushed segment.
+     */
+    private Optional<Boolean> hasLost(Leader leader, long from, long leaderEnd) {
+        if (isStopped() || log.hasRecords(leaderEnd, committed)) return Optional.of(true);
+        if (!log.hasRecords(from, committed)) return Optional.of(false);
+        return log.isCompacted() ? leader.hasRecords(from, leaderEnd) : Optional.of(true);
+    }
+
+    /** Returns the elections that may have given up this log's last records, unless a later loss has stopped it. */
+    private List<Election> electionsAfterThisLog(Leader leader, long leaderEnd) {
+        return ObserverReleases.current().electionsOf(log.partition()).stream()
+            .filter(election -> log.lastEpoch() <= election.epoch)
+            .filter(election -> election.hasTakenPlace(leader.id(), leader.epoch(), leaderEnd))
+            .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
+            .collect(Collectors.toList());
+    }
+
+    private File file() {
+        return new File(log.dir(), "observer-refusal");
+    }
+
+    /** Starts a refusal, or lowers its fork. The file is written again until that succeeds. */
+    private void stop(int leaderEpoch, long from) {
+        boolean isNews = from < log.endOffset() && (from < fork || fork == UNKNOWN);
+        if (!isStopped()) stoppedIn = leaderEpoch;
+        if (isNews) {
+            fork = from;
+            ObserverIds.LOG.error("The leader of {} has lost records after {}. This replica keeps its own up to {}, and " +
+                "stops fetching. Run 'observerctl status' for the next steps.", log.dir().getName(), from, log.endOffset());
+        }
+        if (!isNews && (fork == UNKNOWN || file().equals(savedTo) && file().exists())) return;
+
+        try {
+            savedTo = null;
+            byte[] text = (stoppedIn + ":" + fork + ":" + log.lastEpoch() + "\n").getBytes(StandardCharsets.UTF_8);
+            Files.write(file().toPath(), text, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
+                StandardOpenOption.SYNC);
+            savedTo = file();
+        } catch (IOException e) {
+            if (isNews) ObserverIds.LOG.warn("Cannot write {}: {}", file(), e.toString());
+        }
+    }
+
+    /** A damaged file stops the replica too. It is obsolete if the records have expired, or other jars deleted them. */
+    private void readRefusal() {
+        fork = UNKNOWN;
+        int lastEpoch = Integer.MAX_VALUE;
+        try {
+            boolean isReadable = file().isFile() && file().length() < 100;
+            String text = isReadable ? new String(Files.readAllBytes(file().toPath()), StandardCharsets.UTF_8) : "";
+            Matcher fields = REFUSAL.matcher(text);
+            if (!fields.matches()) throw new IOException("its content is invalid");
+            stoppedIn = Integer.parseInt(fields.group(1));
+            fork = Long.parseLong(fields.group(2));
+            lastEpoch = Integer.parseInt(fields.group(3));
+            savedTo = file();
+        } catch (IOException e) {
+            ObserverIds.LOG.warn("Cannot read {}: {}", file(), e.toString());
+        }
+        if (log.lastEpoch() > lastEpoch || !log.hasRecords(fork(), log.endOffset())) resume();
+    }
+
+    public void onElected() {
+        if (isUnfinished()) gaps.clear(log.dir());
+        resume();
+    }
+
+    private void resume() {
+        if (!isStopped()) return;
+        ObserverIds.LOG.info("The replica of {} is no longer stopped", log.dir().getName());
+        if (!file().delete() && file().exists()) ObserverIds.LOG.warn("Cannot delete {}", file());
+        fork = NOT_STOPPED;
+        askIn = NEVER;
     }
 }

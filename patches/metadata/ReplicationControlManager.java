@@ -1,13 +1,6 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
 // Hunks for upstream's ReplicationControlManager.java; see anchors/ReplicationControlManager.yaml.
 
-// region config-cache: look up observers in the controller's own state, because the published image can lag
-private ObserverReplicas observers(String topic) {
-    return configurationControl.observerConfig(clusterControl).forTopic(topic);
-}
-
-// endregion
-
 // Every PartitionChangeBuilder can elect a leader, so each needs the observers.
 
 // region controller-config/topic: elections honor the topic's observers
@@ -70,32 +63,6 @@ private TopicAssignment placeOn(List<UsableBroker> brokers, PlacementSpec spec) 
 
 // endregion
 
-// region placement: full replicas first, then observers; see ObserverPlacement
-private ReplicaPlacer replicaPlacer(String topic) {
-    return (spec, cluster) -> {
-        ObserverPlacement placement =
-            new ObserverPlacement(observers(topic), cluster.usableBrokers(), spec.numReplicas());
-        if (placement.isLeftToKafka()) return clusterControl.replicaPlacer().place(spec, cluster);
-        List<PartitionAssignment> assignments = new ArrayList<>();
-        int wantedFull = wantedFullReplicas(topic, spec.numReplicas());
-        for (List<Integer> replicas : placement.place(wantedFull, (brokers, count) -> placeOn(brokers, spec, count))) {
-            assignments.add(new PartitionAssignment(replicas, cluster));
-        }
-        return new TopicAssignment(assignments);
-    };
-}
-
-private List<List<Integer>> placeOn(List<UsableBroker> brokers, PlacementSpec spec, int numReplicas) {
-    PlacementSpec part = new PlacementSpec(spec.startPartition(), spec.numPartitions(), (short) numReplicas);
-    List<List<Integer>> replicas = new ArrayList<>();
-    for (PartitionAssignment assignment : placeOn(brokers, part).assignments()) {
-        replicas.add(assignment.replicas());
-    }
-    return replicas;
-}
-
-// endregion
-
 // region placer/call: an observer does not take the place of a requested full replica
 replicaPlacer(topic.name())
 // endregion
@@ -124,4 +91,29 @@ validateReassignment(part, () -> UPSTREAM)
 
 // region cordon: a cordoned broker takes no new replica, but may keep one
 UPSTREAM && !Replicas.contains(reassignedFrom, brokerId)
+// endregion
+
+// region config-cache: look up observers in the controller's own state, because the published image can lag
+private ObserverReplicas observers(String topic) {
+    return new ObserverReplicas(new ObserverConfig(configurationControl.clusterConfig()));
+}
+
+// endregion
+
+// region placement: observer brokers only get the replicas for which there are no other brokers
+private ReplicaPlacer replicaPlacer(String topic) {
+    return (spec, cluster) -> {
+        List<UsableBroker> chosen = new ArrayList<>();
+        List<UsableBroker> listed = new ArrayList<>();
+        cluster.usableBrokers().forEachRemaining(b -> (observers(topic).contains(b.id()) ? listed : chosen).add(b));
+        // Spread topics over the observer brokers, preferring those that are running.
+        java.util.Collections.shuffle(listed);
+        listed.sort(java.util.Comparator.comparing(UsableBroker::fenced));
+        // If too few other brokers are usable right now, Kafka rejects the request, as it would without observers.
+        if (chosen.size() >= wantedFullReplicas(topic, spec.numReplicas()))
+            listed.stream().limit(Math.max(0, spec.numReplicas() - chosen.size())).forEach(chosen::add);
+        return placeOn(chosen, spec);
+    };
+}
+
 // endregion

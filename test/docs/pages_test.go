@@ -35,7 +35,7 @@ func pages(t *testing.T) []page {
 	t.Helper()
 	paths := []string{
 		"README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md",
-		"patches/README.md", "test/README.md", "examples/graviton/README.md",
+		"patches/README.md", "patches/full/README.md", "test/README.md", "examples/graviton/README.md",
 	}
 	for _, dir := range []string{"docs", "evidence"} {
 		require.NoError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {

@@ -123,8 +123,10 @@ func patchSize(t *testing.T, profile versions.Profile) string {
 }
 
 func TestPatchesReadmeLinksEveryFile(t *testing.T) {
-	files, err := fs.Glob(os.DirFS("patches"), "*/*.*")
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	assert.Subset(t, linkTargets(readText(t, "patches/README.md")), files)
+	for _, dir := range []string{"patches", anchor.FullDir} {
+		files, err := fs.Glob(os.DirFS(dir), "*/[A-Z]*.[js]*")
+		require.NoError(t, err)
+		require.NotEmpty(t, files)
+		assert.Subset(t, linkTargets(readText(t, dir+"/README.md")), files)
+	}
 }

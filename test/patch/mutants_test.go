@@ -148,7 +148,7 @@ var mutants = map[build][]mutant{
 			to:   "identity",
 		},
 
-		// The stand-ins.
+		// The code that the full profile replaces.
 		{
 			hook: "config-cache",
 			test: "NodeTest#theControllerIgnoresAnImageThatLagsBehind",
@@ -500,7 +500,7 @@ func TestStoredResultListsEveryMutant(t *testing.T) {
 }
 
 // needMutants returns, by profile, the names that need a mutant on a Kafka version. For the minimal profile, those are
-// all hooks and stand-ins. For the full profile, they are the hooks with any other code.
+// all hooks and replaced classes. For the full profile, they are the hooks with any other code.
 func needMutants(t *testing.T, catalog *anchor.Catalog, version string) map[versions.Profile][]string {
 	names := map[versions.Profile][]string{}
 	type hunk struct{ path, id, code string }
@@ -509,7 +509,7 @@ func needMutants(t *testing.T, catalog *anchor.Catalog, version string) map[vers
 	for _, b := range []build{minimal(version), full(version)} {
 		target := b.target(t)
 		for _, f := range catalog.For(target) {
-			if standIn, found := classes[f.Path]; found && standIn != string(f.New) {
+			if replaced, found := classes[f.Path]; found && replaced != string(f.New) {
 				names[versions.Minimal] = append(names[versions.Minimal], className(f.Path))
 			}
 			classes[f.Path] = string(f.New)

@@ -97,9 +97,9 @@ type Hook struct {
 	// Hunk is the name of the region in patches/ that contains the code. HunkPos is the location of the region's header.
 	Hunk    string
 	HunkPos Position
-	// standIn is a simpler version of this hook, which is used when the hook's [Layer] is omitted. It is nil for most
-	// hooks.
-	standIn *Hook
+	// isFull is set if the code is in [FullDir]. replaced is then the default profile's hook of the same name, or nil.
+	isFull   bool
+	replaced *Hook
 }
 
 // Position is a 1-based line in a file of the catalog.
@@ -167,6 +167,8 @@ type FileHooks struct {
 	Path string
 	// New is the content of a file that the patch adds. If it is set, Hooks is empty.
 	New []byte
+	// Source is the file in patches/ that New comes from.
+	Source string
 	// Older lists the substitutions for older Kafka versions that were applied to New.
 	Older Substitutions
 	Hooks []Hook
@@ -177,10 +179,12 @@ type Catalog struct {
 	hooks map[string][]Hook
 	// classes maps the path of each new class to a hook whose body is the entire file.
 	classes map[string]Hook
-	series  series
-	// omitted lists the hook IDs and class names of the layers that are left out; see [Catalog.Prefix].
-	omitted []string
-	digest  string
+	layers  []Layer
+	// omitted lists the layers that are left out; see [Catalog.Prefix].
+	omitted []Layer
+	// isMinimal leaves out all code in [FullDir].
+	isMinimal bool
+	digest    string
 }
 
 // For returns the hooks of a target, sorted by path; the hooks of a file keep their order.
@@ -192,8 +196,8 @@ func (c *Catalog) For(t versions.Target) []FileHooks {
 	var out []FileHooks
 	for path, class := range c.classes {
 		if class, ok := c.resolve(class, t); ok {
-			text := []byte(class.PlaceIn(t).Body)
-			out = append(out, FileHooks{Path: path, New: text, Older: class.Older.For(t.Release.Version)})
+			text, older := []byte(class.PlaceIn(t).Body), class.Older.For(t.Release.Version)
+			out = append(out, FileHooks{Path: path, New: text, Source: class.HunkPos.File, Older: older})
 		}
 	}
 
@@ -208,18 +212,22 @@ func (c *Catalog) For(t versions.Target) []FileHooks {
 	return out
 }
 
-// resolve returns the version of h to use for a target, which is h itself or its stand-in. It returns false if the
-// target uses neither.
+// resolve returns the version of h to use for a target, which is h itself or the hook that it replaces. It returns false
+// if the target uses neither.
 func (c *Catalog) resolve(h Hook, t versions.Target) (Hook, bool) {
-	switch {
-	case !h.appliesTo(t):
-		return Hook{}, false
-	case !slices.Contains(c.omitted, h.ID):
-		return h, true
-	case h.standIn != nil:
-		return *h.standIn, true
+	isOmitted := h.isFull && c.isMinimal || slices.ContainsFunc(c.omitted, func(l Layer) bool { return l.has(h) })
+	if isOmitted && h.replaced != nil {
+		return c.resolve(*h.replaced, t)
 	}
-	return Hook{}, false
+	return h, !isOmitted && h.appliesTo(t)
+}
+
+// versions returns h, and the hook that it replaces.
+func (h Hook) versions() []Hook {
+	if h.replaced == nil {
+		return []Hook{h}
+	}
+	return []Hook{h, *h.replaced}
 }
 
 // hooksOf returns the hooks of one file for a target. It omits imports that are needed only for other targets, because
@@ -259,7 +267,7 @@ func (c *Catalog) importedNames(p Place) []string {
 
 	selectors := p.Body[strings.LastIndexByte(p.Body, '.')+1:]
 	if selectors == "_" {
-		return slices.Collect(maps.Keys(c.classNames()))
+		return slices.Collect(maps.Keys(c.classNames(func(Hook) bool { return true })))
 	}
 	return identifier.FindAllString(selectors, -1)
 }

@@ -27,12 +27,8 @@ func (c *Catalog) DigestFor(t versions.Target) string {
 	return fmt.Sprintf("%x", sum.Sum(nil))
 }
 
-func digestFiles(fsys fs.FS, s series) (string, error) {
+func digestFiles(fsys fs.FS) (string, error) {
 	sum := sha256.New()
-	for _, layer := range s.Layers[:s.minimalLength()] {
-		fmt.Fprintf(sum, "minimal: %q\n", layer.members())
-	}
-
 	for _, root := range []string{"anchors", "patches"} {
 		err := fs.WalkDir(fsys, root, func(name string, d fs.DirEntry, err error) error {
 			if err != nil || d.IsDir() {
@@ -41,8 +37,8 @@ func digestFiles(fsys fs.FS, s series) (string, error) {
 			if !isSource(name) && path.Ext(name) != ".yaml" {
 				return nil // such as patches/README.md
 			}
-			if name == SeriesFile {
-				return nil // the only part that affects a diff, the minimal profile, was hashed above
+			if name == SeriesFile || name == FullSeriesFile {
+				return nil // the layers affect no diff
 			}
 
 			text, err := fs.ReadFile(fsys, name)

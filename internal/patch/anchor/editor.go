@@ -22,12 +22,13 @@ type Editor struct {
 	drafts  map[string]*draft
 }
 
-// draft holds the two files that define the hooks for one Kafka source file: the YAML file in anchors/ and the code in
+// draft holds the files that define the hooks for one Kafka source file: the YAML file in anchors/ and the code in
 // patches/.
 type draft struct {
-	name  string
-	doc   document
-	hunks []byte
+	name string
+	doc  document
+	// code maps the profiles' files to their texts. It lacks a file that does not exist.
+	code map[string][]byte
 	// head and tail are the YAML text before and after the list of anchors. indent is the indentation of the list.
 	head    string
 	tail    string
@@ -81,21 +82,19 @@ func (e *Editor) create(file string) (*draft, error) {
 		name = "anchors/" + class + "-" + path.Base(moduleOf(file)) + ".yaml"
 	}
 
-	for _, needed := range []string{name, PatchFile(file)} {
+	for _, needed := range []string{name, PatchFile(file), profileFile(file, true)} {
 		if isTaken(needed) {
 			return nil, fmt.Errorf("%s: %s is used for another file with the same name; put the hunk in a different file",
 				file, needed)
 		}
 	}
 
-	header := "// Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0\n" +
-		"// Hunks for upstream's " + base + "; see " + name + ".\n"
 	head := "file: " + file + "\nanchors:\n"
-	return &draft{name: name, doc: document{File: file}, hunks: []byte(header), head: head}, nil
+	return &draft{name: name, doc: document{File: file}, code: map[string][]byte{}, head: head}, nil
 }
 
 func (e *Editor) read(file string) (*draft, error) {
-	d := &draft{}
+	d := &draft{code: map[string][]byte{}}
 	d.name, _, _ = strings.Cut(e.catalog.hooks[file][0].Pos, ":")
 	text, err := fs.ReadFile(e.data, d.name)
 	if err != nil {
@@ -126,8 +125,27 @@ func (e *Editor) read(file string) (*draft, error) {
 	d.head = d.entries[0].above
 	d.entries[0].above = ""
 	d.tail = strings.Join(yaml.lines[next:], "")
-	d.hunks, err = fs.ReadFile(e.data, PatchFile(file))
-	return d, err
+	for _, name := range []string{PatchFile(file), profileFile(file, true)} {
+		if text, err := fs.ReadFile(e.data, name); err == nil { // the catalog has read these files
+			d.code[name] = text
+		}
+	}
+	return d, nil
+}
+
+// bodies returns the code of each hunk by its name, with both versions of one that the full profile replaces.
+func (d *draft) bodies() (map[string]string, error) {
+	bodies := map[string]string{}
+	for name, text := range d.code {
+		hunks, err := parseHunks(name, SplitLines(text))
+		if err != nil {
+			return nil, err
+		}
+		for _, h := range hunks {
+			bodies[h.name] += h.body + "\n"
+		}
+	}
+	return bodies, nil
 }
 
 // indexOf returns the index of the entry that was read at a [Hook.Pos], or -1.
@@ -141,18 +159,26 @@ func (e *Editor) HasHunk(file, name string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	hunks, err := parseHunks(PatchFile(file), SplitLines(d.hunks))
-	return indexOfHunk(hunks, name) >= 0, err
+	bodies, err := d.bodies()
+	return lo.HasKey(bodies, name), err
 }
 
-// PutHunk writes the reason and the code of a hook to its region in patches/. It appends the region if necessary.
+// PutHunk writes the reason and the code of a hook to its region in patches/. It appends the region if necessary. A new
+// hunk goes to the default profile, unless it is a part of a hook of the full one.
 func (e *Editor) PutHunk(file string, hook Hook) error {
 	d, err := e.open(file)
 	if err != nil {
 		return err
 	}
 
-	d.hunks, err = PutHunk(PatchFile(file), d.hunks, hook.Hunk, hook.Why, hook.Place.Body)
+	id, _, _ := strings.Cut(hook.Hunk, "/")
+	isNewPart := hook.Pos == "" && e.catalog.hookIDs(func(h Hook) bool { return h.isFull })[id]
+	name := profileFile(file, hook.isFull || isNewPart)
+	if d.code[name] == nil {
+		d.code[name] = []byte("// Copyright the observer-patch authors; not a file of upstream. " +
+			"SPDX-License-Identifier: Apache-2.0\n// Hunks for upstream's " + path.Base(file) + "; see " + d.name + ".\n")
+	}
+	d.code[name], err = PutHunk(name, d.code[name], hook.Hunk, hook.Why, hook.Place.Body)
 	return err
 }
 
@@ -234,22 +260,22 @@ func (e *Editor) AddImport(file, name string) error {
 // Files returns the text of the files that have changed, by their path in the data directory.
 func (e *Editor) Files() (map[string][]byte, error) {
 	files := map[string][]byte{}
-	for file, d := range e.drafts {
-		hunks, err := parseHunks(PatchFile(file), SplitLines(d.hunks))
+	for _, d := range e.drafts {
+		bodies, err := d.bodies()
 		if err != nil {
 			return nil, err
 		}
 
 		text := d.head
 		for _, entry := range d.entries {
-			if i := indexOfHunk(hunks, entry.Hunk); i >= 0 && entry.pruneOlder(hunks[i].body) {
+			if body, found := bodies[entry.Hunk]; found && entry.pruneOlder(body) {
 				entry.text = ""
 			}
 			text += entry.above + cmp.Or(entry.text, entry.render(d.indent))
 		}
 
 		files[d.name] = []byte(text + d.tail)
-		files[PatchFile(file)] = d.hunks
+		maps.Copy(files, d.code)
 	}
 
 	maps.DeleteFunc(files, func(name string, text []byte) bool {

@@ -106,10 +106,16 @@ func moduleOf(upstreamPath string) string {
 	return module
 }
 
-// PatchFile maps a path in upstream's tree to the file that holds our code for it. For example,
+// PatchFile maps a path in upstream's tree to the file that holds the default profile's code for it. For example,
 // "core/src/main/scala/kafka/cluster/Partition.scala" maps to "patches/core/Partition.scala".
-func PatchFile(upstreamPath string) string {
-	return path.Join("patches", moduleOf(upstreamPath), path.Base(upstreamPath))
+func PatchFile(upstreamPath string) string { return profileFile(upstreamPath, false) }
+
+func profileFile(upstreamPath string, isFull bool) string {
+	dir := "patches"
+	if isFull {
+		dir = FullDir
+	}
+	return path.Join(dir, moduleOf(upstreamPath), path.Base(upstreamPath))
 }
 
 var packageClause = regexp.MustCompile(`(?m)^package (\w+(?:\.\w+)*)`)
@@ -118,6 +124,7 @@ var packageClause = regexp.MustCompile(`(?m)^package (\w+(?:\.\w+)*)`)
 // package clause in text, and fails if there is none.
 func NewClassPath(file string, text []byte) (string, error) {
 	module, found := strings.CutPrefix(path.Dir(file), "patches/")
+	module = strings.TrimPrefix(module, path.Base(FullDir)+"/")
 	known := versions.ModuleAt(module)
 	isUnknownSubdirectory := strings.Contains(module, "/") && known.Dir == ""
 	if !found || isUnknownSubdirectory {

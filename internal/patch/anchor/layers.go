@@ -10,14 +10,22 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/samber/lo"
+
 	"observer-patch/internal/textutil"
 )
 
-// SeriesFile is the file of the catalog that divides the patch into layers.
-const SeriesFile = "patches/series.yaml"
+// FullDir holds what the full profile adds to the default one in patches/, or replaces. Both have the same layout.
+const FullDir = "patches/full"
+
+// These files divide the two profiles into layers.
+const (
+	SeriesFile     = "patches/series.yaml"
+	FullSeriesFile = FullDir + "/series.yaml"
+)
 
 // Layer groups the hooks (changes to Kafka's files) and new classes of one feature. Each layer can be exported as one
-// commit. The minimal profile of the patch consists of the first few layers, and the full profile of all layers.
+// commit.
 type Layer struct {
 	// Name consists of lower-case words and hyphens. It becomes a part of a file name.
 	Name string `yaml:"name"`
@@ -27,50 +35,52 @@ type Layer struct {
 	// Classes are new classes, without package and extension. Hooks are hook IDs, without /PART.
 	Classes []string `yaml:"classes"`
 	Hooks   []string `yaml:"hooks"`
+
+	// file is SeriesFile or FullSeriesFile.
+	file string
 }
 
-func (l Layer) members() []string { return slices.Concat(l.Classes, l.Hooks) }
-
-// series is the content of [SeriesFile].
-type series struct {
-	// Minimal is the name of the last layer of the minimal profile.
-	Minimal string  `yaml:"minimal"`
-	Layers  []Layer `yaml:"layers"`
+func (l Layer) has(h Hook) bool {
+	return h.isFull == (l.file == FullSeriesFile) && (slices.Contains(l.Hooks, h.ID) || slices.Contains(l.Classes, h.ID))
 }
 
-// readSeries returns the zero series if there is no [SeriesFile].
-func readSeries(fsys fs.FS) (series, error) {
-	var s series
-	text, err := fs.ReadFile(fsys, SeriesFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return s, nil
+// readLayers returns the layers of the default profile, and then those of the full one. A missing file has none.
+func readLayers(fsys fs.FS) (layers []Layer, err error) {
+	for _, file := range []string{SeriesFile, FullSeriesFile} {
+		text, err := fs.ReadFile(fsys, file)
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		var series struct {
+			Layers []Layer `yaml:"layers"`
+		}
+		if err == nil {
+			err = textutil.DecodeYAML(text, &series)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", file, err)
+		}
+		for _, layer := range series.Layers {
+			layer.file = file
+			layers = append(layers, layer)
+		}
 	}
-	if err != nil {
-		return s, err
-	}
-	if err := textutil.DecodeYAML(text, &s); err != nil {
-		return s, fmt.Errorf("%s: %w", SeriesFile, err)
-	}
-	return s, nil
+	return layers, nil
 }
 
-// minimalLength returns the number of layers in the minimal profile, or 0 if its last layer is unknown.
-func (s series) minimalLength() int {
-	return 1 + slices.IndexFunc(s.Layers, func(l Layer) bool { return l.Name == s.Minimal })
-}
-
-// Prefix returns a catalog with only the first n layers. The hunks and classes of later layers are omitted, or replaced
-// by their simpler versions in patches/stand-ins.
+// Prefix returns a catalog with only the first n layers.
 func (c *Catalog) Prefix(n int) *Catalog {
 	prefix := *c
-	for _, layer := range c.series.Layers[n:] {
-		prefix.omitted = slices.Concat(prefix.omitted, layer.members())
-	}
+	prefix.omitted = c.layers[n:]
 	return &prefix
 }
 
-// Minimal returns a catalog with the layers of the minimal profile, and with the hooks that are in no layer yet.
-func (c *Catalog) Minimal() *Catalog { return c.Prefix(c.series.minimalLength()) }
+// Minimal returns a catalog of only the default profile.
+func (c *Catalog) Minimal() *Catalog {
+	minimal := *c
+	minimal.isMinimal = true
+	return &minimal
+}
 
 // ClassName returns the name of the class in a source file: "Partition" for "kafka/cluster/Partition.scala".
 func ClassName(file string) string { return strings.TrimSuffix(path.Base(file), path.Ext(file)) }
@@ -78,47 +88,45 @@ func ClassName(file string) string { return strings.TrimSuffix(path.Base(file), 
 // Layers returns the layers in order. It fails unless every hook and every new class, for any Kafka version, is in
 // exactly one layer. The error joins all problems.
 //
-// [ReadCatalog] does not check this, because layers do not affect the full profile: a maintainer can import and build a
-// new hook before deciding where it belongs.
+// [ReadCatalog] does not check this, because layers do not affect the jars: a maintainer can import and build a new
+// hook before deciding where it belongs.
 func (c *Catalog) Layers() ([]Layer, error) {
-	series := c.series
-	if len(series.Layers) == 0 {
+	if len(c.layers) == 0 {
 		return nil, fmt.Errorf("%s is missing; docs/maintain/anchors.md describes how it lists the layers", SeriesFile)
 	}
 
 	var r reader
-	if series.minimalLength() == 0 {
-		r.errorf(SeriesFile, "minimal: %q: expected the name of the last layer of the minimal profile", series.Minimal)
+	for i, layer := range c.layers {
+		r.checkLayer(layer, c.layers[:i])
 	}
-	for i, layer := range series.Layers {
-		r.checkLayer(layer, series.Layers[:i])
+	for _, file := range []string{SeriesFile, FullSeriesFile} {
+		layers := lo.Filter(c.layers, func(l Layer, _ int) bool { return l.file == file })
+		belongs := func(h Hook) bool { return h.isFull == (file == FullSeriesFile) }
+		r.checkMembers(file, layers, "hook", c.hookIDs(belongs), func(l Layer) []string { return l.Hooks })
+		r.checkMembers(file, layers, "class", c.classNames(belongs), func(l Layer) []string { return l.Classes })
 	}
-	r.checkMembers(series.Layers, "hook", c.hookIDs(), func(l Layer) []string { return l.Hooks })
-	r.checkMembers(series.Layers, "class", c.classNames(), func(l Layer) []string { return l.Classes })
 	if err := errors.Join(r.errs...); err != nil {
 		return nil, err
 	}
-	return series.Layers, nil
+	return c.layers, nil
 }
 
-func (c *Catalog) hookIDs() map[string]bool {
+func (c *Catalog) hookIDs(selects func(Hook) bool) map[string]bool {
+	return idsOf(slices.Concat(lo.Values(c.hooks)...), selects)
+}
+
+func (c *Catalog) classNames(selects func(Hook) bool) map[string]bool {
+	return idsOf(lo.Values(c.classes), selects)
+}
+
+func idsOf(hooks []Hook, selects func(Hook) bool) map[string]bool {
 	ids := map[string]bool{}
-	for _, hooks := range c.hooks {
-		for _, hook := range hooks {
-			if hook.Place.Op != Import {
-				ids[hook.ID] = true
-			}
+	for _, hook := range hooks {
+		if hook.Place.Op != Import && slices.ContainsFunc(hook.versions(), selects) {
+			ids[hook.ID] = true
 		}
 	}
 	return ids
-}
-
-func (c *Catalog) classNames() map[string]bool {
-	names := map[string]bool{}
-	for file := range c.classes {
-		names[ClassName(file)] = true
-	}
-	return names
 }
 
 var (
@@ -128,7 +136,7 @@ var (
 )
 
 func (r *reader) checkLayer(layer Layer, earlier []Layer) {
-	pos := fmt.Sprintf("%s: layer %q", SeriesFile, layer.Name)
+	pos := fmt.Sprintf("%s: layer %q", layer.file, layer.Name)
 	if !layerName.MatchString(layer.Name) {
 		r.errorf(pos, "expected a name of lower-case words and hyphens")
 	}
@@ -148,15 +156,17 @@ func (r *reader) checkLayer(layer Layer, earlier []Layer) {
 }
 
 // checkMembers checks that the layers list each known hook or class once, and nothing else.
-func (r *reader) checkMembers(layers []Layer, kind string, known map[string]bool, membersOf func(Layer) []string) {
+func (r *reader) checkMembers(
+	file string, layers []Layer, kind string, known map[string]bool, membersOf func(Layer) []string,
+) {
 	layerOf := map[string]string{}
 	for _, layer := range layers {
 		for _, member := range membersOf(layer) {
 			if !known[member] {
-				r.errorf(SeriesFile, "layer %s lists the unknown %s %s; correct or remove it", layer.Name, kind, member)
+				r.errorf(file, "layer %s lists the unknown %s %s; correct or remove it", layer.Name, kind, member)
 			}
 			if first, listed := layerOf[member]; listed {
-				r.errorf(SeriesFile, "%s %s is in layer %s and again in %s; list it once", kind, member, first, layer.Name)
+				r.errorf(file, "%s %s is in layer %s and again in %s; list it once", kind, member, first, layer.Name)
 			}
 			layerOf[member] = layer.Name
 		}
@@ -164,7 +174,7 @@ func (r *reader) checkMembers(layers []Layer, kind string, known map[string]bool
 
 	for _, member := range slices.Sorted(maps.Keys(known)) {
 		if _, listed := layerOf[member]; !listed {
-			r.errorf(SeriesFile, "%s %s is in no layer; add it to one", kind, member)
+			r.errorf(file, "%s %s is in no layer; add it to one", kind, member)
 		}
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
-
-	"observer-patch/internal/upstream/versions"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/textutil"
+	"observer-patch/internal/upstream/versions"
 )
 
 // document is a YAML file in anchors/. It lists where the hunks (code regions) of one file in patches/ go in a Kafka
@@ -143,9 +143,6 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 		}
 	}
 	err = fs.WalkDir(fsys, "patches", func(name string, d fs.DirEntry, err error) error {
-		if name == standInDir {
-			return fs.SkipDir
-		}
 		if err != nil || d.IsDir() || !isSource(name) || r.described[name] {
 			return err
 		}
@@ -154,10 +151,12 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 		if err != nil {
 			return err
 		}
-
 		upstreamPath, err := NewClassPath(name, text)
-		c.classes[upstreamPath] = Hook{ID: ClassName(name), Modes: r.modes(name, nil), Place: Place{Body: string(text)}}
-		r.errs = append(r.errs, err)
+		if err != nil {
+			r.errs = append(r.errs, err)
+			return nil
+		}
+		c.classes[upstreamPath] = r.class(name, document{File: upstreamPath})
 		return nil
 	})
 	r.errs = append(r.errs, err)
@@ -165,14 +164,10 @@ func ReadCatalog(fsys fs.FS) (*Catalog, error) {
 		return c, err
 	}
 
-	if err := c.readStandIns(fsys); err != nil {
+	if c.layers, err = readLayers(fsys); err != nil {
 		return c, err
 	}
-	if c.series, err = readSeries(fsys); err != nil {
-		return c, err
-	}
-
-	c.digest, err = digestFiles(fsys, c.series)
+	c.digest, err = digestFiles(fsys)
 	return c, err
 }
 
@@ -186,20 +181,40 @@ type reader struct {
 	errs      []error
 }
 
-func (r *reader) readHunks(file string) ([]hunk, error) {
-	r.described[file] = true
-	text, err := fs.ReadFile(r.fsys, file)
-	if err != nil {
-		return nil, err
+// source is a file in patches/.
+type source struct {
+	name   string
+	isFull bool
+	text   []byte
+}
+
+// sources reads our code for a path in upstream's tree. The default profile's file comes first.
+func (r *reader) sources(pos, upstreamPath string) (found []source) {
+	for _, isFull := range []bool{false, true} {
+		name := profileFile(upstreamPath, isFull)
+		r.described[name] = true
+		if text, err := fs.ReadFile(r.fsys, name); err == nil {
+			found = append(found, source{name: name, isFull: isFull, text: text})
+		} else if !errors.Is(err, fs.ErrNotExist) || isFull && found == nil {
+			r.errorf(pos, "cannot read %s or %s: %w", PatchFile(upstreamPath), profileFile(upstreamPath, true), err)
+		}
 	}
-	return parseHunks(file, SplitLines(text))
+	return found
+}
+
+// replacing links the versions of a hook, and returns the last one.
+func replacing(hooks []Hook) Hook {
+	if len(hooks) == 2 {
+		hooks[1].replaced = &hooks[0]
+	}
+	return lo.LastOrEmpty(hooks)
 }
 
 func (r *reader) errorf(pos, format string, args ...any) {
 	r.errs = append(r.errs, fmt.Errorf("%s: %w", pos, fmt.Errorf(format, args...)))
 }
 
-// class reads a new class that is limited to some Kafka versions or modes, or that differs between versions.
+// class reads a new class.
 func (r *reader) class(name string, doc document) Hook {
 	h := Hook{
 		ID:       ClassName(doc.File),
@@ -211,22 +226,45 @@ func (r *reader) class(name string, doc document) Hook {
 		r.errorf(name, "a new class cannot have 'anchors' or 'import'")
 	}
 
-	file := PatchFile(doc.File)
-	r.described[file] = true
-	text, err := fs.ReadFile(r.fsys, file)
-	var upstreamPath string
-	if err == nil {
-		upstreamPath, err = NewClassPath(file, text)
+	var all []Hook
+	for _, s := range r.sources(name, doc.File) {
+		if upstreamPath, err := NewClassPath(s.name, s.text); err != nil {
+			r.errorf(name, "%w", err)
+		} else if upstreamPath != doc.File {
+			r.errorf(name, "file %q: expected %s, according to the package clause of %s", doc.File, upstreamPath, s.name)
+		}
+		h.isFull, h.HunkPos, h.Place.Body = s.isFull, Position{File: s.name, Line: 1}, string(s.text)
+		all = append(all, h)
 	}
-	if err != nil {
-		r.errorf(name, "%w", err)
-	} else if upstreamPath != doc.File {
-		r.errorf(name, "file %q: expected %s, according to the package clause of %s", doc.File, upstreamPath, file)
-	}
+	r.older(all, path.Base(doc.File), doc.Older)
+	return replacing(all)
+}
 
-	h.Place.Body = string(text)
-	r.older(&h, path.Base(file), doc.Older)
-	return h
+// region is a hunk in one of the two profiles.
+type region struct {
+	hunk
+	pos    Position
+	isFull bool
+}
+
+// regions returns the hunks for a file of upstream. It returns false if they cannot be read.
+func (r *reader) regions(name string, doc document) (all []region, ok bool) {
+	sources := r.sources(name, doc.File)
+	for _, s := range sources {
+		hunks, err := parseHunks(s.name, SplitLines(s.text))
+		if err != nil {
+			r.errorf(name, "%w", err)
+			return nil, false
+		}
+		for _, h := range hunks {
+			pos := Position{File: s.name, Line: h.first + 1}
+			if !slices.ContainsFunc(doc.Anchors, func(entry anchorEntry) bool { return entry.Hunk == h.name }) {
+				r.errorf(pos.String(), "no anchor refers to hunk %s; add one to %s", h.name, name)
+			}
+			all = append(all, region{hunk: h, pos: pos, isFull: s.isFull})
+		}
+	}
+	return all, len(sources) > 0
 }
 
 func (r *reader) document(name string, doc document) []Hook {
@@ -240,18 +278,9 @@ func (r *reader) document(name string, doc document) []Hook {
 		r.errorf(name, "'older' is allowed only in an anchor, or in a file with 'new: true'")
 	}
 
-	hunkFile := PatchFile(doc.File)
-	hunks, err := r.readHunks(hunkFile)
-	if err != nil {
-		r.errorf(name, "%w", err)
+	regions, ok := r.regions(name, doc)
+	if !ok {
 		return nil
-	}
-
-	hunkPos := func(h hunk) Position { return Position{File: hunkFile, Line: h.first + 1} }
-	for _, h := range hunks {
-		if !slices.ContainsFunc(doc.Anchors, func(entry anchorEntry) bool { return entry.Hunk == h.name }) {
-			r.errorf(hunkPos(h).String(), "no anchor refers to hunk %s; add one to %s", h.name, name)
-		}
 	}
 
 	defaults := Hook{Modes: r.modes(name, doc.Modes), Releases: r.releases(name, doc.Releases), Pos: name}
@@ -269,22 +298,31 @@ func (r *reader) document(name string, doc document) []Hook {
 	for _, entry := range doc.Anchors {
 		h := defaults
 		h.Pos = fmt.Sprintf("%s:%d", name, entry.line)
-		i := indexOfHunk(hunks, entry.Hunk)
-		if i < 0 {
-			r.errorf(h.Pos, "%s has no region %q", hunkFile, entry.Hunk)
+		r.hook(&h, entry)
+		var all []Hook
+		for _, code := range regions {
+			if code.name == entry.Hunk {
+				h.isFull, h.HunkPos, h.Why, h.Place.Body = code.isFull, code.pos, code.why, code.body
+				all = append(all, h)
+				if err := checkBody(code.body, h.Place.Op); err != nil {
+					r.errorf(code.pos.String(), "hunk %s: %w", entry.Hunk, err)
+				}
+			}
+		}
+		if all == nil {
+			r.errorf(h.Pos, "%s has no region %q", PatchFile(doc.File), entry.Hunk)
 			continue
 		}
-		h.HunkPos = hunkPos(hunks[i])
-		r.hook(&h, entry, hunks[i])
-		out = append(out, h)
+		r.older(all, "hunk "+entry.Hunk, entry.Older)
+		out = append(out, replacing(all))
 	}
 	return out
 }
 
-func (r *reader) hook(h *Hook, entry anchorEntry, code hunk) {
-	h.ID, _, _ = strings.Cut(code.name, "/")
-	h.Hunk = code.name
-	h.Why = code.why
+// hook sets the fields of h that its anchor determines.
+func (r *reader) hook(h *Hook, entry anchorEntry) {
+	h.ID, _, _ = strings.Cut(entry.Hunk, "/")
+	h.Hunk = entry.Hunk
 	if entry.Releases != "" {
 		h.Releases = r.releases(h.Pos, entry.Releases)
 	}
@@ -299,24 +337,25 @@ func (r *reader) hook(h *Hook, entry anchorEntry, code hunk) {
 	r.operation(h, entry)
 	h.Place.Fragment = entry.Replace
 	h.Place.Braces = entry.Braces
-	h.Place.Body = code.body
 	hasFragment := strings.TrimSpace(entry.Replace) != ""
 	if hasFragment != (h.Place.Op == Replace) || strings.ContainsAny(entry.Replace, "\r\n") {
 		r.errorf(h.Pos, "hunk %s: replace: %q: expected part of one line; 'replace' and 'at' must be used together",
 			entry.Hunk, entry.Replace)
 	}
-	if err := checkBody(h.Place.Body, h.Place.Op); err != nil {
-		r.errorf(h.HunkPos.String(), "hunk %s: %w", entry.Hunk, err)
-	}
-	r.older(h, "hunk "+entry.Hunk, entry.Older)
 }
 
-// older validates and sets the substitutions of h. The argument what identifies the hook in error messages.
-func (r *reader) older(h *Hook, what string, entries []olderEntry) {
-	for _, older := range entries {
-		h.Older = append(h.Older, Older{Releases: r.releases(h.Pos, older.Releases), From: older.From, To: older.To})
-		if older.From == "" || !strings.Contains(h.Place.String()+h.Place.Body, older.From) {
-			r.errorf(h.Pos, "%s: older: from: %q is not in the hook", what, older.From)
+// older validates and sets the substitutions of each version of a hook. The argument what identifies it in messages.
+func (r *reader) older(hooks []Hook, what string, entries []olderEntry) {
+	for _, entry := range entries {
+		pos := lo.FirstOrEmpty(hooks).Pos
+		older := Older{Releases: r.releases(pos, entry.Releases), From: entry.From, To: entry.To}
+		isUsed := false
+		for i, h := range hooks {
+			hooks[i].Older = append(h.Older, older)
+			isUsed = isUsed || strings.Contains(h.Place.String()+h.Place.Body, older.From)
+		}
+		if older.From == "" || !isUsed {
+			r.errorf(pos, "%s: older: from: %q is not in the hook", what, older.From)
 		}
 	}
 }

@@ -21,7 +21,7 @@ const (
 // Includes reports whether jars of mode m run on clusters of mode want (zk or kraft).
 func (m Mode) Includes(want Mode) bool { return m == want || m == Both }
 
-// Profile selects which features of the broker patch a build includes, as defined in patches/series.yaml.
+// Profile selects which features of the broker patch a build includes. The full one adds patches/full.
 type Profile string
 
 const (

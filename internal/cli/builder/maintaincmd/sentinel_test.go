@@ -94,7 +94,7 @@ func dataWithJavaHooks(t *testing.T) string {
 	t.Helper()
 	data := clitest.Data(t)
 	require.NoError(t, os.RemoveAll(filepath.Join(data, "patches", "core")))
-	require.NoError(t, os.RemoveAll(filepath.Join(data, "patches", "stand-ins")))
+	require.NoError(t, os.RemoveAll(filepath.Join(data, "patches", "full", "core")))
 	anchors := filepath.Join(data, "anchors")
 	for name, text := range clitest.Contents(t, anchors) {
 		if strings.Contains(text, ".scala\n") {

@@ -1,5 +1,5 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
-// Hunks for upstream's TransactionCoordinator.scala; see anchors/TransactionCoordinator.yaml.
+// The full profile's hunks for upstream's TransactionCoordinator.scala; see anchors/TransactionCoordinator.yaml.
 
 // region hold-fence/declare: a failover fences a producer in all epochs, including those that the coordinator has lost
 private def skipEpochsIfHeld(metadata: TransactionMetadata): Unit = if (ObserverHold.isSet) {

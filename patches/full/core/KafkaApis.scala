@@ -1,5 +1,5 @@
 // Copyright the observer-patch authors; not a file of upstream. SPDX-License-Identifier: Apache-2.0
-// Hunks for upstream's KafkaApis.scala; see anchors/KafkaApis.yaml.
+// The full profile's hunks for upstream's KafkaApis.scala; see anchors/KafkaApis.yaml.
 
 // region lineage-report/declare: tells a follower the lineage of each partition's leader; see ObserverLineage
 private def reportLineages(request: FetchRequest, response: FetchResponse): Unit =
