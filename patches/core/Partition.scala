@@ -101,12 +101,15 @@ UPSTREAM.filterNot(replica => isObserver(replica.brokerId) && !partitionState.ma
 // region start-over: empties a compacted log, and keeps its old segments until it has been copied again
 val observerOldCopy = new ObserverOldCopy
 
-private def startOver(end: Long, comparesKeys: Boolean): Unit = observerOldCopy.synchronized {
-  observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch, comparesKeys)
+private def startOver(end: Long, check: ObserverOldCopy.Check): Unit = observerOldCopy.synchronized {
+  observerOldCopy.keep(localLogOrException.dir, end, getLeaderEpoch, check)
   trackTruncation(isFuture = false)(truncateFullyAndStartAt(0, isFuture = false))
 }
 
 def keepsOldCopy: Boolean = log.exists(log => ObserverOldCopy.existsIn(log.dir))
+
+/** The value of observer.state.old-keys.TOPIC-PARTITION. */
+def oldKeys: Option[String] = Option(observerOldCopy.withDeletedKeys)
 
 def deleteOldCopy(): Unit = log.foreach { log =>
   observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, log.logStartOffset, log.highWatermark, observerLogStart)
@@ -117,29 +120,33 @@ def deleteOldCopy(): Unit = log.foreach { log =>
 // region gaps: a copy of a compacted log depends on the later records for which a cleaner has made its gaps
 private val observerGaps = new ObserverGaps
 
+def mustTrackGap(fetchOffset: Long, records: MemoryRecords): Boolean =
+  records.sizeInBytes > 0 && hasObserverList && ObserverTombstones.hasGap(fetchOffset, records)
+
 def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWatermark: Long, epoch: => Int): Unit =
-  if (records.sizeInBytes > 0 && log.config.compact && hasObserverList && ObserverTombstones.hasGap(fetchOffset, records))
-    observerGaps.raiseTo(log.dir, highWatermark, epoch)
+  if (log.config.compact && mustTrackGap(fetchOffset, records)) observerGaps.raiseTo(log.dir, highWatermark, epoch)
 
 // endregion
 
 // region tombstones: an observer copies a compacted log again if deleted keys could otherwise return
 private val observerTombstones = new ObserverTombstones
 
+def tracksTombstones: Boolean = log.exists(_.config.compact) && isObserver(localBrokerId)
+
 def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long): Boolean = {
   val log = localLogOrException
-  val mayHaveMissed = log.config.compact && isObserver(localBrokerId) && observerTombstones.mayHaveMissed(
+  val mayHaveMissed = tracksTombstones && observerTombstones.mayHaveMissed(
     log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds())
   if (mayHaveMissed) {
     warn("This observer was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
-    startOver(fetchOffset, comparesKeys = false)
+    startOver(fetchOffset, ObserverOldCopy.Check.UNDELETED_KEYS)
     observerTombstones.onEmptied(log.dir)
   }
   mayHaveMissed
 }
 
-def renewCaughtUp(answeredMs: java.util.function.LongSupplier): Unit =
-  log.filter(_.config.compact && isObserver(localBrokerId)).foreach(log => observerTombstones.renew(log.dir, answeredMs))
+def renewCaughtUp(answeredMs: Long, hasNoLag: Boolean): Unit =
+  log.foreach(log => observerTombstones.renew(log.dir, log.config.deleteRetentionMs, answeredMs, hasNoLag))
 
 // endregion
 
@@ -160,7 +167,7 @@ def storeDeletions(): Unit = leaderLogIfLocal.foreach(startForFollower(_, Long.M
 /** The leader's log starts after the end of this one. Only its next answer tells whether it has deleted these records. */
 def skipToLeadersStart(knowsRetention: Boolean)(truncate: => Unit): Unit = observerOldCopy.synchronized {
   log.filter(log => guardsStart(log) && (if (knowsRetention) hasUnexpiredRecords(log) else log.size > 0))
-    .foreach(log => observerOldCopy.keep(log.dir, log.logEndOffset, getLeaderEpoch, false))
+    .foreach(log => observerOldCopy.keep(log.dir, log.logEndOffset, getLeaderEpoch, ObserverOldCopy.Check.NONE))
   truncate
 }
 
@@ -291,7 +298,7 @@ private class GuardView extends ObserverTruncationGuard.Log with PartitionListen
   override def endOfEpoch(epoch: Int): EpochEndOffset = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, false)
   override def isCompacted: Boolean = local.config.compact
   override def allowsUncleanElections: Boolean = local.config.uncleanLeaderElectionEnable
-  override def empty(end: Long): Unit = startOver(end, comparesKeys = true)
+  override def empty(end: Long): Unit = startOver(end, ObserverOldCopy.Check.KEYS)
 
   override def hasRecords(from: Long, until: Long): Boolean = {
     val first = from.max(local.logStartOffset)

@@ -2,6 +2,11 @@
 // Hunks for upstream's ReplicaFetcherThread.scala; see anchors/ReplicaFetcherThread.yaml.
 
 // region tombstones: the fetch has not diverged, so the leader lacks none of the records that are deleted here
+// A starting broker may not know yet that the log is compacted, or for how long it keeps tombstones.
+if (replicaMgr.isStarting && partition.mustTrackGap(fetchOffset, records)) {
+  backOff(topicPartition)
+  return None
+}
 if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWatermark)) {
   markPartitionsForTruncation(topicPartition, 0)
   return None

@@ -8,9 +8,9 @@ onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 // endregion
 
 // region tombstones/declare: an observer of an idle partition is caught up for as long as its leader answers
-private def renewCaughtUpObservers(): Unit = onlinePartitionsIterator.foreach { partition =>
+private def renewCaughtUpObservers(): Unit = onlinePartitionsIterator.filter(_.tracksTombstones).foreach { partition =>
   val tp = partition.topicPartition
-  partition.renewCaughtUp(() => replicaFetcherManager.getFetcher(tp).fold(0L)(_.caughtUpMs(tp)))
+  replicaFetcherManager.getFetcher(tp).foreach(_.withLastAnswer(tp)(partition.renewCaughtUp))
 }
 
 // endregion
@@ -46,7 +46,7 @@ def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = to
       if (logDirFailureChannel.hasOfflineLogDir(log.get.parentDir))
         throw new KafkaStorageException(s"Cannot end the move of $tp; repair ${log.get.parentDir}, or remove it from log.dirs")
       // Either log can have lost records, so the copy is set aside and reported.
-      scala.util.Try(new ObserverOldCopy().keep(copy.get.dir, 0, 0, false)) // a full disk must not stop the broker
+      scala.util.Try(new ObserverOldCopy().keep(copy.get.dir, 0, 0, ObserverOldCopy.Check.NONE)) // a full disk must not stop the broker
       logManager.asyncDelete(tp, true, true, true)
     }
   }
@@ -65,7 +65,7 @@ private def setAsideDirs: Iterable[File] = config.logDirs.asScala.map(new File(_
 
 /** Kafka loads such a directory at startup, and deletes the segments below the start of the partition's present log. */
 private def protectSetAside(): Unit = setAsideDirs.filter(new File(_, "observer-refusal").exists).foreach { dir =>
-  scala.util.Try(if (!dir.list.exists(_.startsWith("observer-old-copy-0-0-"))) new ObserverOldCopy().keep(dir, 0, 0, false))
+  scala.util.Try(if (!dir.list.exists(_.startsWith("observer-old-copy-0-0-"))) new ObserverOldCopy().keep(dir, 0, 0, ObserverOldCopy.Check.NONE))
 }
 
 /** The values of observer.state.old-copy.TOPIC-PARTITION: directories with records that the leader may lack. */
@@ -131,6 +131,7 @@ ObserverState.replicas = entries => {
     divergence.foreach(entries.accept(s"diverged.${partition.topicPartition}", _))
     if (divergence.isDefined || partition.log.exists(_.highWatermark < committed))
       entries.accept(s"committed.${partition.topicPartition}", committed.toString)
+    partition.oldKeys.foreach(entries.accept(s"old-keys.${partition.topicPartition}", _))
     partition.unfinishedUntil.foreach(end => entries.accept(s"unfinished.${partition.topicPartition}", end.toString))
     partition.lostStart.foreach(start => entries.accept(s"lost-start.${partition.topicPartition}", start.toString))
   }

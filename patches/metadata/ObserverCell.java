@@ -18,6 +18,8 @@ public final class ObserverCell {
     private ByteBuffer buffer = ByteBuffer.allocate(Long.BYTES);
     /** The directory for which the file was opened. */
     private File openedIn;
+    /** The directory that was last found to have no such file. */
+    private File absentIn;
     private boolean hasWarned;
 
     ObserverCell(String name) {
@@ -25,7 +27,10 @@ public final class ObserverCell {
     }
 
     synchronized long get(File dir) {
-        if (dir != openedIn && new File(dir, name).exists()) open(dir);
+        if (dir != openedIn && dir != absentIn) {
+            if (new File(dir, name).exists()) open(dir);
+            else absentIn = dir;
+        }
         return buffer.getLong(0);
     }
 

@@ -23,39 +23,74 @@ final class ObserverKeys {
     /** More keys than this that still wait for their later record count as missing, to bound the memory. */
     private static final int MAX_KEYS = 1_000_000;
 
+    /** One record of a key. */
+    private static final class Version {
+        final long offset;
+        final boolean hasValue;
+
+        Version(Record record) {
+            offset = record.offset();
+            hasValue = record.hasValue();
+        }
+    }
+
     /** Whether the log in "now", up to its high watermark, lacks a record that "before" has in [from, until). */
     static boolean areMissing(File before, long from, long until, File now, long highWatermark) throws IOException {
-        Map<Long, Boolean> lacking = new HashMap<>();
-        try (Reader old = new Reader(before); Reader present = new Reader(now)) {
-            old.readBelow(from, (key, hasValue) -> { });
+        Map<Long, Version> lacking = new HashMap<>();
+        BiConsumer<Long, Version> found = (key, version) -> remove(lacking, key, version);
+        try (Reader old = new Reader(before, from, until); Reader present = new Reader(now, from, highWatermark)) {
             for (long offset = old.nextOffset(); offset < until; offset = old.nextOffset()) {
-                present.readBelow(Math.min(offset, highWatermark), (key, hasValue) -> lacking.remove(key));
+                present.readBelow(Math.min(offset, highWatermark), found);
                 old.readBelow(offset + 1, lacking::put);
                 if (lacking.size() > MAX_KEYS) return true;
             }
-            present.readBelow(highWatermark, (key, hasValue) -> lacking.remove(key));
+            // The marker of a transaction can be among the lost records. Then the new log must have its records.
+            present.readBelow(Math.min(until, highWatermark), found);
+            old.readBelow(Long.MAX_VALUE, (key, version) -> {
+                if (!present.isInOpenTransaction(key)) lacking.put(key, version);
+            });
+            present.readBelow(highWatermark, found);
         }
-        if (lacking.isEmpty() || lacking.containsValue(true)) return !lacking.isEmpty();
+        if (lacking.isEmpty() || hasValues(lacking)) return !lacking.isEmpty();
 
         // Only tombstones are left. They may expire, but only after the values that they have deleted.
-        try (Reader present = new Reader(now)) {
+        try (Reader present = new Reader(now, from, highWatermark)) {
             present.readBelow(highWatermark, lacking::replace);
         }
-        return lacking.containsValue(true);
+        return hasValues(lacking);
     }
 
-    /** Reads the segments of a directory in order. The records of a transaction appear at its commit. */
+    private static void remove(Map<Long, Version> keys, long key, Version successor) {
+        keys.computeIfPresent(key, (ignored, version) -> version.offset <= successor.offset ? null : version);
+    }
+
+    private static boolean hasValues(Map<Long, Version> keys) {
+        return keys.values().stream().anyMatch(version -> version.hasValue);
+    }
+
+    /**
+     * Reads the records of a directory in [from, until). Those of a transaction appear at its commit, unless a later
+     * record has replaced them by then.
+     */
     private static final class Reader implements Closeable {
+        private final long from;
+        private final long until;
         private final Iterator<File> segments;
         private FileRecords segment;
         private Iterator<? extends RecordBatch> batches = Collections.emptyIterator();
         private RecordBatch next;
-        private final Map<Long, Map<Long, Boolean>> transactions = new HashMap<>();
+        private final Map<Long, Map<Long, Version>> transactions = new HashMap<>();
 
-        Reader(File dir) throws IOException {
+        Reader(File dir, long from, long until) throws IOException {
+            this.from = from;
+            this.until = until;
             File[] files = dir.listFiles(file -> file.getName().endsWith(".log"));
             if (files == null) throw new IOException("Cannot list " + dir);
             segments = Arrays.stream(files).sorted().iterator();
+        }
+
+        boolean isInOpenTransaction(long key) {
+            return transactions.values().stream().anyMatch(keys -> keys.containsKey(key));
         }
 
         /** Returns the last offset of the next batch, which compaction does not change. */
@@ -75,18 +110,20 @@ final class ObserverKeys {
             return next.lastOffset();
         }
 
-        /** The visitor gets a hash of each key, and whether the record has a value. */
-        void readBelow(long offset, BiConsumer<Long, Boolean> visitor) throws IOException {
+        /** The visitor gets a hash of each key. */
+        void readBelow(long offset, BiConsumer<Long, Version> visitor) throws IOException {
+            BiConsumer<Long, Version> commit =
+                visitor.andThen((key, version) -> transactions.values().forEach(keys -> remove(keys, key, version)));
             for (; nextOffset() < offset; next = null) {
                 for (Record record : next) {
                     if (next.isControlBatch()) {
-                        Map<Long, Boolean> keys = transactions.remove(next.producerId());
-                        if (keys != null && ControlRecordType.parse(record.key()) == ControlRecordType.COMMIT) keys.forEach(visitor);
-                    } else if (record.hasKey()) {
+                        Map<Long, Version> keys = transactions.remove(next.producerId());
+                        if (keys != null && ControlRecordType.parse(record.key()) == ControlRecordType.COMMIT) keys.forEach(commit);
+                    } else if (record.hasKey() && from <= record.offset() && record.offset() < until) {
                         byte[] bytes = Utils.toArray(record.key());
                         long key = (long) Utils.murmur2(bytes) << 32 ^ Arrays.hashCode(bytes);
-                        if (!next.isTransactional()) visitor.accept(key, record.hasValue());
-                        else transactions.computeIfAbsent(next.producerId(), id -> new HashMap<>()).put(key, record.hasValue());
+                        if (!next.isTransactional()) commit.accept(key, new Version(record));
+                        else transactions.computeIfAbsent(next.producerId(), id -> new HashMap<>()).put(key, new Version(record));
                     }
                 }
             }

@@ -16,8 +16,25 @@ import java.util.regex.Pattern;
  * The leader may have lost them, or can lose them meanwhile. They are hard links in a subdirectory, which Kafka ignores.
  */
 public final class ObserverOldCopy {
+    /** What has to happen before an old copy is deleted, besides that the new log catches up. */
+    public enum Check {
+        NONE(""),
+        /** The new log must have its keys. */
+        KEYS("keys-"),
+        /** The same, but a key can also be missing because it was deleted, and its tombstone has expired. */
+        UNDELETED_KEYS("away-"),
+        /** That comparison has found keys missing. Only an operator can tell why. */
+        OPERATOR("deleted-");
+
+        private final String label;
+
+        Check(String label) {
+            this.label = label;
+        }
+    }
+
     /** The name has the arguments of {@link #keep}, and a random number. */
-    private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,18})-(\\d{1,9})-(keys-)?\\d+");
+    private static final Pattern NAME = Pattern.compile("observer-old-copy-(\\d{1,18})-(\\d{1,9})-(|keys-|away-|deleted-)\\d+");
 
     /** False once the directory is known to have no old copy. */
     private volatile boolean mayExist = true;
@@ -28,21 +45,18 @@ public final class ObserverOldCopy {
     private long nextComparisonNs = System.nanoTime();
     /** The path of an old copy whose records the present leader may lack, or null. */
     public volatile String unconfirmed;
+    /** The path of an old copy that waits for {@link Check#OPERATOR}, or null. */
+    public volatile String withDeletedKeys;
 
     public static boolean existsIn(File dir) throws IOException {
         return Arrays.stream(list(dir)).anyMatch(name -> NAME.matcher(name).matches());
     }
 
-    /**
-     * Call before emptying the log. The leader of the given epoch should have all records that are valid, up to "end".
-     *
-     * @param comparesKeys whether the new log must also turn out to have the keys of those records
-     */
-    public synchronized void keep(File dir, long end, int leaderEpoch, boolean comparesKeys) throws IOException {
+    /** Call before emptying the log. The leader of the given epoch should have all records that are valid, up to "end". */
+    public synchronized void keep(File dir, long end, int leaderEpoch, Check check) throws IOException {
         mayExist = true;
         caughtUpIn = -1;
-        String prefix = "observer-old-copy-" + end + "-" + leaderEpoch + (comparesKeys ? "-keys-" : "-");
-        Path copy = Files.createTempDirectory(dir.toPath(), prefix);
+        Path copy = Files.createTempDirectory(dir.toPath(), "observer-old-copy-" + end + "-" + leaderEpoch + "-" + check.label);
         for (String segment : list(dir)) {
             if (segment.endsWith(".log")) Files.createLink(copy.resolve(segment), dir.toPath().resolve(segment));
         }
@@ -73,19 +87,33 @@ public final class ObserverOldCopy {
         }
 
         String doubtful = null;
+        String compared = null;
         for (String name : names) {
             Matcher copy = NAME.matcher(name);
             if (!copy.matches()) continue;
             long oldEnd = Long.parseLong(copy.group(1));
             int keptIn = Integer.parseInt(copy.group(2));
             File segments = new File(dir, name);
+            Check check = Arrays.stream(Check.values()).filter(value -> value.label.equals(copy.group(3))).findAny().get();
             boolean hasCaughtUp = caughtUpIn == keptIn && caughtUpAt >= oldEnd;
-            boolean lacksRecords = start > deletions.get(dir) && start > firstOffset(segments) ||
-                hasCaughtUp && copy.group(3) != null && lacksKeys(segments, start, oldEnd, dir, highWatermark);
-            if (hasCaughtUp && !lacksRecords || oldEnd <= deletions.get(dir)) Utils.delete(segments);
-            else if (leaderEpoch != keptIn || lacksRecords && caughtUpIn >= 0) doubtful = segments.getPath();
+            boolean startsLate = start > deletions.get(dir) && start > firstOffset(segments);
+            if (oldEnd <= deletions.get(dir)) {
+                Utils.delete(segments);
+            } else if (check == Check.OPERATOR) {
+                compared = segments.getPath();
+            } else if (startsLate || !hasCaughtUp) {
+                if (leaderEpoch != keptIn || startsLate && caughtUpIn >= 0) doubtful = segments.getPath();
+            } else if (check == Check.NONE || !lacksKeys(segments, start, oldEnd, dir, highWatermark)) {
+                Utils.delete(segments);
+            } else if (check == Check.UNDELETED_KEYS) {
+                Path renamed = dir.toPath().resolve(name.replace(check.label, Check.OPERATOR.label));
+                compared = Files.move(segments.toPath(), renamed).toString();
+            } else {
+                doubtful = segments.getPath();
+            }
         }
         unconfirmed = doubtful;
+        withDeletedKeys = compared;
     }
 
     /** Spends at most 1% of the time on repeated comparisons. A log that cannot be read counts as lacking keys. */

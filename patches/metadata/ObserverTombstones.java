@@ -5,7 +5,6 @@ import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.record.internal.RecordBatch;
 
 import java.io.File;
-import java.util.function.LongSupplier;
 
 /**
  * Notices that an observer may have missed tombstones of a compacted partition:
@@ -20,19 +19,26 @@ import java.util.function.LongSupplier;
  * below the high watermark, so a replica that fetches one is neither in the ISR nor eligible for a clean election.
  */
 public final class ObserverTombstones {
-    /** The wall-clock time at which the replica last fetched up to the high watermark. 0 during its first copy. */
+    /** A first copy would never end if the usual pauses between its fetches counted as an absence. */
+    private static final long MIN_ABSENCE_MS = 10_000;
+
+    /**
+     * The wall-clock time at which the replica last fetched up to the high watermark. A first copy can take longer than
+     * delete.retention.ms, so it has the negated time of its last fetch instead, until it has been absent.
+     */
     private final ObserverCell caughtUpMs = new ObserverCell("observer-caught-up");
     /** Whether the last response that included the partition has brought it up to the high watermark. */
     private volatile boolean isCaughtUp;
 
     /** Call before appending fetched records. If it returns true, empty the log and call {@link #onEmptied}. */
-    public boolean mayHaveMissed(File dir, long retentionMs, long fetchOffset, MemoryRecords records, long highWatermark,
-                                 long nowMs) {
+    public synchronized boolean mayHaveMissed(File dir, long retentionMs, long fetchOffset, MemoryRecords records,
+                                              long highWatermark, long nowMs) {
         long next = fetchOffset;
         for (RecordBatch batch : records.batches()) next = batch.nextOffset();
 
+        renewFirstCopy(dir, retentionMs, nowMs);
         long lastMs = caughtUpMs.get(dir);
-        boolean mayHaveMissed = lastMs != 0 && nowMs - lastMs > retentionMs && hasGap(fetchOffset, records);
+        boolean mayHaveMissed = lastMs > 0 && nowMs - lastMs > retentionMs && hasGap(fetchOffset, records);
         isCaughtUp = !mayHaveMissed && next >= highWatermark;
         if (isCaughtUp) caughtUpMs.set(dir, nowMs);
         return mayHaveMissed;
@@ -48,16 +54,24 @@ public final class ObserverTombstones {
     }
 
     /**
-     * Call periodically, because fetch responses omit an idle partition.
+     * Call periodically, because fetch responses omit an idle or throttled partition.
      *
      * @param answeredMs when the leader last answered a fetch for the partition, or 0
+     * @param hasNoLag whether the fetcher knows that the partition has nothing more to fetch
      */
-    public void renew(File dir, LongSupplier answeredMs) {
-        long timeMs = isCaughtUp ? answeredMs.getAsLong() : 0;
-        if (isCaughtUp && timeMs > caughtUpMs.get(dir)) caughtUpMs.set(dir, timeMs);
+    public synchronized void renew(File dir, long retentionMs, long answeredMs, boolean hasNoLag) {
+        if (caughtUpMs.get(dir) < 0) renewFirstCopy(dir, retentionMs, answeredMs);
+        else if (isCaughtUp && hasNoLag && answeredMs > caughtUpMs.get(dir)) caughtUpMs.set(dir, answeredMs);
     }
 
-    public void onEmptied(File dir) {
+    private void renewFirstCopy(File dir, long retentionMs, long timeMs) {
+        long lastMs = -caughtUpMs.get(dir);
+        if (lastMs < 0 || timeMs <= lastMs) return;
+        boolean wasAbsent = lastMs > 0 && timeMs - lastMs > Math.max(retentionMs, MIN_ABSENCE_MS);
+        caughtUpMs.set(dir, wasAbsent ? lastMs : -timeMs);
+    }
+
+    public synchronized void onEmptied(File dir) {
         caughtUpMs.set(dir, 0);
     }
 }

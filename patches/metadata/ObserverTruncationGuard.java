@@ -116,7 +116,7 @@ public final class ObserverTruncationGuard {
 
     /** See {@link ObserverGaps}. Such a copy fetches from a new leader only after it has compared epochs with it. */
     public boolean isUnfinished() {
-        return isLoaded && log.isCompacted() && log.endOffset() < gaps.end(log.dir());
+        return isLoaded && log.endOffset() < gaps.end(log.dir());
     }
 
     private boolean mustCheckGaps(int leaderEpoch) {
@@ -149,7 +149,8 @@ public final class ObserverTruncationGuard {
     public boolean mayTruncate(Leader leader, EpochEndOffset answer) {
         int leaderEpoch = leader.epoch();
         if (mustCheckGaps(leaderEpoch)) {
-            leaderLacksThem = answer.endOffset() < gaps.end(log.dir());
+            // An answer about an earlier epoch describes other records at those offsets.
+            leaderLacksThem = answer.leaderEpoch() != gaps.epoch(log.dir()) || answer.endOffset() < gaps.end(log.dir());
             gapsCheckedIn = leaderEpoch;
             return false;
         }
@@ -184,7 +185,7 @@ public final class ObserverTruncationGuard {
             // Compaction can also hide a fork from the leader. And a cleaner, here or on the broker that this log was
             // copied from, may have removed older values in favor of the records that are given up.
             boolean mayHideFork = fork() < from && leaderEnd < electedEnd;
-            if (log.isCompacted() && (mayHideFork || hasInvalidGaps || log.hasRecords(from, committed)))
+            if (hasInvalidGaps || log.isCompacted() && (mayHideFork || log.hasRecords(from, committed)))
                 log.empty(isHarmless ? Math.min(from, fork()) : committed);
             resume();
         }

@@ -179,8 +179,10 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 		if l != nil && isMinimal && l.end < l.gapsEnd {
 			add(fmt.Sprintf("unfinished.%s-%d", p.topic.name, p.index), fmt.Sprint(l.gapsEnd))
 		}
-		if name := fmt.Sprintf("%s-%d", p.topic.name, p.index); b.oldCopies[name] != "" {
-			add("old-copy."+name, b.oldCopies[name])
+		for _, kind := range []string{"old-copy", "old-keys"} {
+			if name := fmt.Sprintf("%s.%s-%d", kind, p.topic.name, p.index); b.oldCopies[name] != "" {
+				add(name, b.oldCopies[name])
+			}
 		}
 		if isMinimal {
 			continue

@@ -143,7 +143,7 @@ type node struct {
 	rack    string
 	port    int32
 	configs map[string]string
-	// oldCopies maps partitions to directories with old segments that their leaders may lack.
+	// oldCopies maps entries of the state to directories with old segments that their leaders may lack.
 	oldCopies map[string]string
 
 	unregistered bool

@@ -233,14 +233,14 @@ func (c *Cluster) CopyGaps(topic string, end int64, broker int32) {
 	c.topic(topic).partitions[0].logs[broker].gapsEnd = end
 }
 
-// SetOldCopy makes a broker report old segments of partition 0 that its leader may lack. "" ends the report.
-func (c *Cluster) SetOldCopy(topic string, broker int32, directory string) {
+// SetOldCopy makes a broker report old segments of partition 0 as "old-copy" or "old-keys". "" ends the report.
+func (c *Cluster) SetOldCopy(kind, topic string, broker int32, directory string) {
 	defer c.lock()()
 	b := c.broker(broker)
 	if b.oldCopies == nil {
 		b.oldCopies = map[string]string{}
 	}
-	b.oldCopies[topic+"-0"] = directory
+	b.oldCopies[kind+"."+topic+"-0"] = directory
 }
 
 // DeleteRecords deletes the committed records of a topic below an offset, on its online replicas.

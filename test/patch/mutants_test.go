@@ -105,8 +105,8 @@ var mutants = map[build][]mutant{
 		{
 			hook: "tombstones",
 			test: "TombstonesTest#aFullReplicaBehavesAsInKafka",
-			from: "log.config.compact && isObserver(localBrokerId) && ",
-			to:   "log.config.compact && ",
+			from: "log.exists(_.config.compact) && isObserver(localBrokerId)",
+			to:   "log.exists(_.config.compact)",
 		},
 		{
 			hook: "start-over",

@@ -223,13 +223,17 @@ func TestAnOldCopyThatTheLeaderMayLack(t *testing.T) {
 	onBothProfiles(t, "", func(c ctltest.Console) {
 		c.Run(exit.Done, "protect --all --observer 4")
 		for _, broker := range []int32{4, 5} { // 5 is no longer a replica
-			c.SetOldCopy("orders", broker, directory)
+			c.SetOldCopy("old-copy", "orders", broker, directory)
 			c.Run(exit.Failed, "status", directory)
 			assert.Contains(c.T, c.Status(exit.Failed).Findings.IDs(), status.ID("old-copy-kept"))
 
-			c.SetOldCopy("orders", broker, "")
+			c.SetOldCopy("old-copy", "orders", broker, "")
 			c.Status(exit.Done)
 		}
+
+		c.SetOldCopy("old-keys", "orders", 4, directory)
+		c.Run(exit.Done, "status", directory)
+		assert.Contains(c.T, c.Status(exit.Done).Findings.IDs(), status.ID("old-keys-kept"))
 	})
 }
 

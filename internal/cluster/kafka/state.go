@@ -55,6 +55,8 @@ type BrokerState struct {
 	Unfinished map[PartitionID]int64
 	// OldCopy holds the directory with the segments of a log that has started over, if its leader may lack their records.
 	OldCopy map[PartitionID]string
+	// OldKeys holds the directory with keys that an observer had before a long absence, and that its leader lacks.
+	OldKeys map[PartitionID]string
 	// Cordoned reports that all log directories are cordoned, so that the broker gets no new replicas (KIP-1066).
 	Cordoned bool
 	// MinISR is the broker's default min.insync.replicas.
@@ -245,6 +247,7 @@ func parseState(entries map[string]string) BrokerState {
 		LostStart:     map[PartitionID]int64{},
 		Unfinished:    map[PartitionID]int64{},
 		OldCopy:       map[PartitionID]string{},
+		OldKeys:       map[PartitionID]string{},
 		Cordoned:      slices.Contains(cordoned, "*") || len(dirs) > 0 && lo.Every(cordoned, dirs),
 		FetchWait:     milliseconds(FetchWaitKey).Value,
 		MetadataIdle:  milliseconds(MetadataIdleKey),
@@ -322,6 +325,8 @@ func (b *BrokerState) add(entry, value string) bool {
 		return err == nil
 	case "old-copy":
 		b.OldCopy[id] = value
+	case "old-keys":
+		b.OldKeys[id] = value
 	case "fencing":
 		if lease, valid := parseLease(value); valid {
 			b.Leases[id] = lease

@@ -36,24 +36,48 @@ func checkLeaderStartsLate(f *facts) *Finding {
 
 // checkOldCopyKept finds the segments that a replica has set aside, and whose records its leader may lack.
 func checkOldCopyKept(f *facts) *Finding {
+	finding, copies := findOldCopies(f, func(id int32) map[kafka.PartitionID]string {
+		return f.snapshot.States[id].OldCopy
+	})
+	if finding == nil {
+		return nil
+	}
+	finding.Summary = subject("broker", finding.Nodes, "keeps", "keep") + " records that a leader may lack"
+	return finding.explain("The leader of %s may lack records that were set aside, because a replica was removed or "+
+		"copied its log again. They are in %s.", textutil.JoinFirst(finding.Partitions), copies).
+		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
+}
+
+// checkOldKeysKept finds the keys that have disappeared from a compacted log while an observer was away.
+func checkOldKeysKept(f *facts) *Finding {
+	finding, copies := findOldCopies(f, func(id int32) map[kafka.PartitionID]string {
+		return f.snapshot.States[id].OldKeys
+	})
+	if finding == nil {
+		return nil
+	}
+	finding.Summary = subject("broker", finding.Nodes, "keeps", "keep") + " keys that were deleted or lost"
+	return finding.explain("Keys have disappeared from %s while an observer was away for longer than "+
+		"delete.retention.ms. Either applications have deleted them, or a leader has lost them. They are in %s.",
+		textutil.JoinFirst(finding.Partitions), copies).
+		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
+}
+
+// findOldCopies returns the brokers and partitions that have a directory, and a list of the directories for people.
+func findOldCopies(f *facts, directories func(broker int32) map[kafka.PartitionID]string) (*Finding, string) {
 	var copies, names []string
 	var brokers []int32
-	keepers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(f.snapshot.States[b.ID].OldCopy) > 0 })
+	keepers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(directories(b.ID)) > 0 })
 	for p := range health.Partitions(f.snapshot) {
 		for _, id := range keepers {
-			if directory, isKept := f.snapshot.States[id].OldCopy[p.PartitionID()]; isKept {
+			if directory, isKept := directories(id)[p.PartitionID()]; isKept {
 				copies = append(copies, fmt.Sprintf("%s on broker %d", textutil.Sanitize(directory), id))
 				brokers, names = insert(brokers, id), append(names, p.Name())
 			}
 		}
 	}
-	names = slices.Compact(names)
 	if len(brokers) == 0 {
-		return nil
+		return nil, ""
 	}
-	finding := &Finding{Nodes: brokers, Partitions: names}
-	finding.Summary = subject("broker", brokers, "keeps", "keep") + " records that a leader may lack"
-	return finding.explain("The leader of %s may lack records that were set aside, because a replica was removed or "+
-		"copied its log again. They are in %s.", textutil.JoinFirst(names), textutil.JoinFirst(copies)).
-		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
+	return &Finding{Nodes: brokers, Partitions: slices.Compact(names)}, textutil.JoinFirst(copies)
 }

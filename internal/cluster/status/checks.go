@@ -103,6 +103,7 @@ var checks = [][]check{
 		{"retention-shorter", Degraded, checkRetentionShorter, noRestart},
 		{"write-rules-differ", Degraded, checkWriteRulesDiffer, noRestart},
 		{"old-copy-kept", Degraded, checkOldCopyKept, noRestart},
+		{"old-keys-kept", Note, checkOldKeysKept, noRestart},
 		{"leader-starts-late", Degraded, checkLeaderStartsLate, noRestart},
 		{"replica-starts-late", Degraded, checkReplicaStartsLate, noRestart},
 		{"replica-unreadable", Unknown, checkReplicaUnreadable, otherRestarts},

@@ -8,6 +8,8 @@ ObserverState.register(config.brokerId, "node", entries => ObserverState.describ
 ObserverState.register(config.brokerId, "diverged", entries =>
   onlinePartitionsIterator.foreach(partition => partition.divergence.foreach(entries.add(partition.topicPartition, _))))
 ObserverState.register(config.brokerId, "old-copy", entries => oldCopies.foreach { case (tp, dir) => entries.add(tp, dir) })
+ObserverState.register(config.brokerId, "old-keys", entries =>
+  onlinePartitionsIterator.foreach(partition => partition.oldKeys.foreach(entries.add(partition.topicPartition, _))))
 ObserverState.register(config.brokerId, "lost-start", entries =>
   leaderPartitionsIterator.foreach(partition => partition.lostStart.foreach(entries.add(partition.topicPartition, _))))
 

@@ -3,10 +3,13 @@
 package minimal
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/samber/lo"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -90,7 +93,19 @@ func (s *soak) reassign() {
 
 func (s *soak) moveReplicas() {
 	for _, w := range s.writers {
-		s.MoveToOtherLogDir(shuffled(s.random, s.replicas(w.topic))[0], w.topic)
+		// A move waits for an operator to delete the keys whose tombstones an observer has missed. None was lost here.
+		broker := shuffled(s.random, s.replicas(w.topic))[0]
+		s.Await("the old copies are compared", func(t *assert.CollectT) {
+			for _, dir := range s.Cluster.Node(broker).LogDirs() {
+				copies, err := filepath.Glob(filepath.Join(dir, w.topic+"-0", "observer-old-copy-*"))
+				require.NoError(t, err)
+				for _, directory := range copies {
+					require.Equal(t, directory, s.ObserverState(broker)["old-keys."+w.topic+"-0"])
+					require.NoError(t, os.RemoveAll(directory))
+				}
+			}
+		})
+		s.MoveToOtherLogDir(broker, w.topic)
 	}
 }
 

@@ -152,7 +152,7 @@ public class TombstonesTest extends PartitionFixture {
     public void soDoesAShortAbsenceFromAnIdleTopic() {
         receive(0, 11, 12);
         time().sleep(2 * RETENTION_MS);
-        partition().renewCaughtUp(() -> time().milliseconds());
+        partition().renewCaughtUp(time().milliseconds(), true);
         restart(4);
         receive(RETENTION_MS, 20, 100);
         assertEquals(21, logEnd());
@@ -163,7 +163,7 @@ public class TombstonesTest extends PartitionFixture {
         receive(0, 11, 12);
         receive(0, 12, 100);
         time().sleep(2 * RETENTION_MS);
-        partition().renewCaughtUp(() -> time().milliseconds());
+        partition().renewCaughtUp(time().milliseconds(), true);
         receive(0, 20, 100);
         assertEquals(0, logEnd());
     }
@@ -171,8 +171,41 @@ public class TombstonesTest extends PartitionFixture {
     @Test
     public void soDoesASlowFirstCopy() {
         receive(0, 11, 100);
+        receive(RETENTION_MS, 20, 100);
+        time().sleep(RETENTION_MS);
+        partition().renewCaughtUp(time().milliseconds(), false); // it is throttled
+        receive(RETENTION_MS, 30, 100);
+        assertEquals(31, logEnd());
+    }
+
+    @Test
+    public void aFirstCopyThatWasAbsentStartsOver() {
+        receive(0, 11, 100);
+        restart(4);
+        time().sleep(RETENTION_MS + 1);
+        partition().renewCaughtUp(time().milliseconds(), false);
+        receive(0, 12, 100);
+        receive(0, 20, 100);
+        assertEquals(0, logEnd());
+    }
+
+    @Test
+    public void keysThatTheLeaderLacksStayUntilAnOperatorDeletesThem() {
+        var records = MemoryRecords.withRecords(11L, Compression.NONE, 4, new SimpleRecord(new byte[2], new byte[1]));
+        var data = new FetchResponseData.PartitionData().setRecords(records).setHighWatermark(12).setLogStartOffset(0);
+        fetcher().processPartitionData(topicPartition(), 11, 4, data);
+        long size = partition().localLogOrException().size();
         receive(RETENTION_MS + 1, 20, 100);
-        assertEquals(21, logEnd());
+        receive(0, 99, 100);
+        partition().deleteOldCopy();
+        restart(5);
+        partition().deleteOldCopy();
+
+        assertEquals(size, oldCopyBytes());
+        withReplicaManager(replicas -> {
+            assertTrue(describe("observer.state").containsKey("old-keys." + topicPartition()));
+            assertFalse(describe("observer.state").containsKey("old-copy." + topicPartition()));
+        });
     }
 
     @Test

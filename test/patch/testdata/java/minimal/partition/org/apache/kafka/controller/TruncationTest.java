@@ -380,7 +380,7 @@ public class TruncationTest extends PartitionFixture {
     @Test
     public void aMoveThatWaitsForAnOldCopyBacksOff() throws IOException {
         observeTwoEpochs(Map.of());
-        new ObserverOldCopy().keep(partition().localLogOrException().dir(), 5, 1, false);
+        new ObserverOldCopy().keep(partition().localLogOrException().dir(), 5, 1, ObserverOldCopy.Check.NONE);
         startMove();
         assertTrue(answerMove().isDelayed());
     }
@@ -564,7 +564,10 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(end < 0 ? 11 : end, logEnd());
     }
 
-    /** The old log has its keys from offset 11 on. "-a" is a tombstone, and "a?" and "a!" are aborted and committed. */
+    /**
+     * The old log has its keys from offset 11 on. "-a" is a tombstone, and "a?" and "a!" are aborted and committed.
+     * "a(" is in an open transaction, which ")" commits.
+     */
     @ParameterizedTest
     @CsvSource(textBlock = """
         # the old keys, the offset of the new ones, the new keys, the old copy stays
@@ -580,6 +583,9 @@ public class TruncationTest extends PartitionFixture {
         a,      30, a!,   false
         a? b,   30, b,    false
         a! b,   30, b,    true
+        # a transaction's record does not replace a later one, although its marker comes after that
+        a( a ), 11, a( b ), true
+        a( a ), 12, a,    false
         """)
     public void theOldCopyStaysIfTheNewLogLacksAKey(String before, long offset, String now, boolean stays) throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
@@ -604,13 +610,11 @@ public class TruncationTest extends PartitionFixture {
         int epoch = partition().getLeaderEpoch();
         for (String key : keys.split(" ")) {
             var record = new SimpleRecord(key.replaceAll("\\W", "").getBytes(), key.startsWith("-") ? null : new byte[1]);
-            if (key.matches(".*\\w")) {
-                receive(MemoryRecords.withRecords(offset++, Compression.NONE, epoch, record));
-                continue;
-            }
-            var marker = new EndTransactionMarker(key.endsWith("!") ? ControlRecordType.COMMIT : ControlRecordType.ABORT, 0);
-            receive(MemoryRecords.withTransactionalRecords(offset++, Compression.NONE, 7, (short) 0, 0, epoch, record));
-            receive(MemoryRecords.withEndTransactionMarker(offset++, 0, epoch, 7, (short) 0, marker));
+            var marker = new EndTransactionMarker(key.endsWith("?") ? ControlRecordType.ABORT : ControlRecordType.COMMIT, 0);
+            if (key.matches(".*\\w")) receive(MemoryRecords.withRecords(offset++, Compression.NONE, epoch, record));
+            if (key.matches(".*[(?!]"))
+                receive(MemoryRecords.withTransactionalRecords(offset++, Compression.NONE, 7, (short) 0, 0, epoch, record));
+            if (key.matches(".*[)?!]")) receive(MemoryRecords.withEndTransactionMarker(offset++, 0, epoch, 7, (short) 0, marker));
         }
     }
 
@@ -659,7 +663,7 @@ public class TruncationTest extends PartitionFixture {
     public void aReassignmentSetsAStoppedReplicaAside(boolean stops, boolean topicRemains, boolean isKept) throws IOException {
         observeTwoEpochs(Map.of());
         var log = partition().localLogOrException();
-        if (isKept) new ObserverOldCopy().keep(log.dir(), 5, 1, false);
+        if (isKept) new ObserverOldCopy().keep(log.dir(), 5, 1, ObserverOldCopy.Check.NONE);
         if (stops) diverge(1, 10);
         String directory = removeReplica(topicRemains);
         assertTrue(directory.endsWith(isKept ? "-stray" : "-delete"), directory);
