@@ -22,7 +22,7 @@ libraries:
   io.netty:netty-transport-native-unix-common: [4.1.100.Final, 4.1.110.Final, 4.1.111.Final, 4.1.115.Final, 4.1.119.Final, 4.1.125.Final]
   io.opentelemetry.proto:opentelemetry-proto: [1.0.0-alpha, 1.3.2-alpha]
   org.apache.commons:commons-lang3: [3.18.0]
-  org.apache.logging.log4j:log4j-1.2-api: [2.24.3, 2.25.3, 2.25.4]
+  org.apache.logging.log4j:log4j-1.2-api: [2.24.3, 2.25.3, 2.25.4, 2.25.5]
   org.javassist:javassist: [3.29.2-GA]
 releases:
 - version: 3.6.2

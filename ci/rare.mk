@@ -152,7 +152,7 @@ scenarios: build build-lab
 	  --out bin/scenarios $(ARGS)
 
 ## lab: all fault scenarios on all TARGETS, in about three hours (make lab TARGETS=3.9.2-zk-full EVIDENCE=bin/evidence)
-TARGETS ?= 4.1.0-kraft-full 4.1.0-kraft-minimal 4.3.1-kraft-full 3.9.2-kraft-full 3.9.2-zk-full 3.7.1-zk-full 3.7.1-zk-minimal
+TARGETS ?= 4.1.0-kraft-full 4.1.0-kraft-minimal 4.4.0-kraft-full 3.9.2-kraft-full 3.9.2-zk-full 3.7.1-zk-full 3.7.1-zk-minimal
 lab: build-lab
 	$(ON_TMPFS) $(LAB) record $(TARGETS) --out "$(EVIDENCE)"
 

@@ -78,7 +78,7 @@ type Result struct {
 	Archive    Output              `json:"archive,omitzero"`
 	VEX        Output              `json:"vex,omitzero"`
 	Tarball    Output              `json:"tarball,omitzero"`
-	Lock       Output              `json:"lock,omitzero"`
+	Lock       Output              `json:"lock"`
 	Signed     bool                `json:"signed"`
 	// Tags has an entry for each name under which the image is pushed. Image is the first.
 	Tags []Output `json:"tags,omitempty"`
@@ -141,6 +141,7 @@ func (p *Project) Release(ctx context.Context, options Options) (*Result, error)
 	steps := []func(context.Context) error{run.check, run.checkTarballs, run.checkRegistry}
 	if options.DryRun {
 		steps, run.result.Signed = append(steps, run.checkInputs, run.checkPatches), false
+		run.result.Lock = Output{Action: Unchanged, Location: run.Recipe.LockFile()}
 	} else {
 		steps = append(steps, run.provideJars, run.provideImage, run.provideTarball, run.compareWithLock, run.write, run.push)
 	}

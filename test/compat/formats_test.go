@@ -95,6 +95,7 @@ var unpromised = map[string]string{
 	"deploycmd: []table.Row":    "doctor prints these rows only as a table",
 	"kafka: any":                "stored cluster state is listed under the type that it is decoded into",
 	"kafka: kmsg.Request":       "the debug log is for people",
+	"recipe: string":            "'release init' quotes the values of a recipe",
 	"state: state.State":        "a copy in memory",
 	"store: map[string]any":     "stored cluster state is listed under the type that it is decoded into",
 }

@@ -77,6 +77,9 @@ func (s *shape) addNamed(path string, t *types.Named, suffix string) {
 		s.addLine(path, "time"+suffix)
 	case t.String() == "time.Duration":
 		s.addLine(path, "nanoseconds"+suffix)
+	case t.String() == internal+"recipe.Tags": // one tag, or a list
+		s.addLine(path, "string"+suffix)
+		s.add(path, t.Underlying(), suffix)
 	case marshal != nil:
 		// Record that the type has a custom marshaler. Adding or removing one is reported as an incompatible change, because
 		// its effect cannot be fully derived from its json.Marshal calls.
