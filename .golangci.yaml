@@ -117,6 +117,7 @@ linters:
           allow:
             - observer-patch/internal/deploy
             - observer-patch/internal/jvm
+            - observer-patch/internal/upstream/cache
             - observer-patch/internal/pipeline/bundle
             - observer-patch/internal/pipeline/proof
             - observer-patch/internal/errkind

@@ -83,7 +83,7 @@ func (t Tree) since(previous Tree) Tree {
 }
 
 // since returns the changes from previous to f. It assumes that f contains every edit of previous, in the same order.
-// The text of an edit differs only if previous used a stand-in, which is a simplified version of a later layer's code.
+// The text of an edit differs only if the full profile replaces a hunk of the default one.
 func (f File) since(previous File) File {
 	change := File{Path: f.Path, Before: previous.After, After: f.After}
 	before := anchor.SplitLines(change.Before)
@@ -96,7 +96,7 @@ func (f File) since(previous File) File {
 			earlier = earlier[1:]
 			continue
 		}
-		// An edit with the same Pos but different text replaces a stand-in. Imports are the exception, because all imports
+		// An edit with the same Pos but different text replaces a hunk. Imports are the exception, because all imports
 		// of a file share one Pos.
 		replaced := edit.OldLines.Count
 		for len(earlier) > 0 && edit.includes(earlier[0]) && edit.Owner != anchor.ImportID {

@@ -26,7 +26,10 @@ func farmInFull(t *testing.T, edits ...textEdit) texts {
 		{file: fullBarnHunks, new: "// region fox: one hen is always missing\n(UPSTREAM - 1)\n// endregion\n" +
 			"// region bark: the dog wakes up\nbark()\n// endregion\n"},
 		{file: fullFox, new: "package farm;\n\nclass Fox { }\n"},
-		{file: anchor.FullSeriesFile, new: "layers: [{name: dog, subject: s, message: m, hooks: [fox, bark], classes: [Fox]}]"},
+		{
+			file: anchor.FullSeriesFile,
+			new:  "layers: [{name: dog, subject: s, message: m, hooks: [fox, bark], classes: [Fox]}]",
+		},
 	}).edited(t, edits)
 }
 

@@ -16,7 +16,10 @@ type Tags []string
 
 // name returns the image's reference, which is the first tag, or else a local name tagged with the Kafka version.
 func (i Image) name(version string) string {
-	return cmp.Or(lo.FirstOrEmpty(i.Push), "localhost/kafka-observer:"+version)
+	if len(i.Push) > 0 {
+		return i.Push[0]
+	}
+	return "localhost/kafka-observer:" + version
 }
 
 // SetPush replaces the tags with those of the flag --push.

@@ -48,7 +48,8 @@ kafka: 4.1.0
 	assert.Equal(t, map[string]string{"A": "${B}"}, r.Image.Env)
 	assert.Equal(t, []string{"4.1.0.diff"}, r.PatchFiles())
 
-	_, err = parse(DefaultFile, []byte("kafka: 4.1.0\nimage:\n  base: a:1\n  out: ${KAFKA}.tar\n"), w.packager.Upstream.Matrix)
+	_, err = parse(DefaultFile, []byte("kafka: 4.1.0\nimage:\n  base: a:1\n  out: ${KAFKA}.tar\n"),
+		w.packager.Upstream.Matrix)
 	var mistake *Error
 	require.ErrorAs(t, err, &mistake)
 	assert.Equal(t, "image.out", mistake.Key)

@@ -234,7 +234,9 @@ func (c *Client) Clone(ctx context.Context, ref source.GitSpec) (*source.Tree, e
 		return nil, err
 	}
 
-	earlier := c.unreachable.Load()
+	c.cloning.Lock()
+	defer c.cloning.Unlock()
+	earlier := c.unreachable
 	ref.URL = c.Repository()
 	ref.Cache = resolver.Cache.Root()
 	ref.Required = c.Policy == OnlyGit
@@ -246,7 +248,7 @@ func (c *Client) Clone(ctx context.Context, ref source.GitSpec) (*source.Tree, e
 	case failed && earlier != nil: // the tag is not in the cache
 		return nil, earlier
 	case failed && !c.Offline:
-		c.unreachable.Store(unreachable)
+		c.unreachable = unreachable
 	}
 	return tree, err
 }

@@ -10,7 +10,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/upstream/cache"
@@ -69,8 +68,9 @@ type Client struct {
 
 	resolver func() (*maven.Resolver, error)
 	// unreachable remembers that git could not be reached, so that a build of several Kafka versions waits for the timeout
-	// only once.
-	unreachable atomic.Pointer[source.UnreachableError]
+	// only once. Parallel builds therefore take turns with git.
+	unreachable *source.UnreachableError
+	cloning     sync.Mutex
 	fallback    sync.Once
 }
 

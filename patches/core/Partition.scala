@@ -133,10 +133,10 @@ private val observerTombstones = new ObserverTombstones
 
 def tracksTombstones: Boolean = log.exists(_.config.compact) && isObserver(localBrokerId)
 
-def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long): Boolean = {
+def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long, ageMs: Long): Boolean = {
   val log = localLogOrException
   val mayHaveMissed = tracksTombstones && observerTombstones.mayHaveMissed(
-    log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds())
+    log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds(), ageMs)
   if (mayHaveMissed) {
     warn("This observer was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
     startOver(fetchOffset, ObserverOldCopy.Check.UNDELETED_KEYS)

@@ -7,7 +7,7 @@ if (replicaMgr.isStarting && partition.mustTrackGap(fetchOffset, records)) {
   backOff(topicPartition)
   return None
 }
-if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWatermark)) {
+if (partition.emptyIfTombstonesMissed(fetchOffset, records, partitionData.highWatermark, requestAgeMs)) {
   markPartitionsForTruncation(topicPartition, 0)
   return None
 }

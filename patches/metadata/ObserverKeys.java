@@ -44,11 +44,13 @@ final class ObserverKeys {
                 old.readBelow(offset + 1, lacking::put);
                 if (lacking.size() > MAX_KEYS) return true;
             }
-            // The marker of a transaction can be among the lost records. Then the new log must have its records.
+            // A transaction that is open here counts as committed, unless the old log has its abort.
             present.readBelow(Math.min(until, highWatermark), found);
-            old.readBelow(Long.MAX_VALUE, (key, version) -> {
-                if (!present.isInOpenTransaction(key)) lacking.put(key, version);
-            });
+            Map<Long, Version> open = new HashMap<>();
+            old.readBelow(Long.MAX_VALUE, open::put);
+            old.readOpen((key, version) -> open.merge(key, version, (a, b) -> a.offset > b.offset ? a : b));
+            present.readOpen((key, version) -> remove(open, key, version));
+            lacking.putAll(open);
             present.readBelow(highWatermark, found);
         }
         if (lacking.isEmpty() || hasValues(lacking)) return !lacking.isEmpty();
@@ -89,8 +91,9 @@ final class ObserverKeys {
             segments = Arrays.stream(files).sorted().iterator();
         }
 
-        boolean isInOpenTransaction(long key) {
-            return transactions.values().stream().anyMatch(keys -> keys.containsKey(key));
+        /** Visits the records of the transactions that are open at the present position. */
+        void readOpen(BiConsumer<Long, Version> visitor) {
+            transactions.values().forEach(keys -> keys.forEach(visitor));
         }
 
         /** Returns the last offset of the next batch, which compaction does not change. */

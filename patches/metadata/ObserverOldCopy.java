@@ -72,7 +72,8 @@ public final class ObserverOldCopy {
     }
 
     /**
-     * Call periodically. Any later leader may have lost records, so only an operator deletes the copy after a change.
+     * Call periodically. Any later leader may have lost records, so a copy stays after a change, unless that leader
+     * must have its keys and does.
      *
      * @param start where the new log starts
      * @param deletions tells which records the leaders have deleted
@@ -95,7 +96,7 @@ public final class ObserverOldCopy {
             int keptIn = Integer.parseInt(copy.group(2));
             File segments = new File(dir, name);
             Check check = Arrays.stream(Check.values()).filter(value -> value.label.equals(copy.group(3))).findAny().get();
-            boolean hasCaughtUp = caughtUpIn == keptIn && caughtUpAt >= oldEnd;
+            boolean hasCaughtUp = (caughtUpIn == keptIn || caughtUpIn >= 0 && check == Check.KEYS) && caughtUpAt >= oldEnd;
             boolean startsLate = start > deletions.get(dir) && start > firstOffset(segments);
             if (oldEnd <= deletions.get(dir)) {
                 Utils.delete(segments);
@@ -103,30 +104,37 @@ public final class ObserverOldCopy {
                 compared = segments.getPath();
             } else if (startsLate || !hasCaughtUp) {
                 if (leaderEpoch != keptIn || startsLate && caughtUpIn >= 0) doubtful = segments.getPath();
-            } else if (check == Check.NONE || !lacksKeys(segments, start, oldEnd, dir, highWatermark)) {
-                Utils.delete(segments);
-            } else if (check == Check.UNDELETED_KEYS) {
-                Path renamed = dir.toPath().resolve(name.replace(check.label, Check.OPERATOR.label));
-                compared = Files.move(segments.toPath(), renamed).toString();
             } else {
-                doubtful = segments.getPath();
+                Keys keys = check == Check.NONE ? Keys.PRESENT : compare(segments, start, oldEnd, dir, highWatermark);
+                if (keys == Keys.PRESENT) Utils.delete(segments);
+                else if (keys == Keys.UNKNOWN || check == Check.KEYS) doubtful = segments.getPath();
+                else compared = leaveToOperator(segments.toPath());
             }
         }
         unconfirmed = doubtful;
         withDeletedKeys = compared;
     }
 
-    /** Spends at most 1% of the time on repeated comparisons. A log that cannot be read counts as lacking keys. */
-    private boolean lacksKeys(File segments, long start, long oldEnd, File dir, long highWatermark) {
+    private enum Keys { PRESENT, MISSING, UNKNOWN }
+
+    /** Spends at most 1% of the time on repeated comparisons. One can fail while the cleaner replaces a segment. */
+    private Keys compare(File segments, long start, long oldEnd, File dir, long highWatermark) {
         long startNs = System.nanoTime();
-        if (startNs - nextComparisonNs < 0) return true;
+        if (startNs - nextComparisonNs < 0) return Keys.UNKNOWN;
+        Keys keys = Keys.MISSING;
         try {
-            if (!ObserverKeys.areMissing(segments, start, oldEnd, dir, highWatermark)) return false;
+            if (!ObserverKeys.areMissing(segments, start, oldEnd, dir, highWatermark)) return Keys.PRESENT;
         } catch (IOException | RuntimeException e) {
             ObserverIds.LOG.warn("Cannot compare {} with the present log: {}", segments, e.toString());
+            keys = Keys.UNKNOWN;
         }
         nextComparisonNs = startNs + 100 * (System.nanoTime() - startNs);
-        return true;
+        return keys;
+    }
+
+    private static String leaveToOperator(Path segments) throws IOException {
+        String name = segments.getFileName().toString().replace(Check.UNDELETED_KEYS.label, Check.OPERATOR.label);
+        return Files.move(segments, segments.resolveSibling(name)).toString();
     }
 
     private static long firstOffset(File segments) throws IOException {

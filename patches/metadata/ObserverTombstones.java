@@ -19,8 +19,8 @@ import java.io.File;
  * below the high watermark, so a replica that fetches one is neither in the ISR nor eligible for a clean election.
  */
 public final class ObserverTombstones {
-    /** A first copy would never end if the usual pauses between its fetches counted as an absence. */
-    private static final long MIN_ABSENCE_MS = 10_000;
+    /** A first copy would never end if the pauses of a throttle, usually up to 11 s, counted as an absence. */
+    private static final long MIN_ABSENCE_MS = 60_000;
 
     /**
      * The wall-clock time at which the replica last fetched up to the high watermark. A first copy can take longer than
@@ -30,9 +30,13 @@ public final class ObserverTombstones {
     /** Whether the last response that included the partition has brought it up to the high watermark. */
     private volatile boolean isCaughtUp;
 
-    /** Call before appending fetched records. If it returns true, empty the log and call {@link #onEmptied}. */
+    /**
+     * Call before appending fetched records. If it returns true, empty the log and call {@link #onEmptied}.
+     *
+     * @param ageMs how long ago they were requested; a response can wait in the socket while the process is frozen
+     */
     public synchronized boolean mayHaveMissed(File dir, long retentionMs, long fetchOffset, MemoryRecords records,
-                                              long highWatermark, long nowMs) {
+                                              long highWatermark, long nowMs, long ageMs) {
         long next = fetchOffset;
         for (RecordBatch batch : records.batches()) next = batch.nextOffset();
 
@@ -40,7 +44,7 @@ public final class ObserverTombstones {
         long lastMs = caughtUpMs.get(dir);
         boolean mayHaveMissed = lastMs > 0 && nowMs - lastMs > retentionMs && hasGap(fetchOffset, records);
         isCaughtUp = !mayHaveMissed && next >= highWatermark;
-        if (isCaughtUp) caughtUpMs.set(dir, nowMs);
+        if (isCaughtUp) caughtUpMs.set(dir, Math.max(lastMs, nowMs - ageMs));
         return mayHaveMissed;
     }
 

@@ -97,7 +97,8 @@ is tested, not that every branch is.`
 func (m Mutation) describe(page *report.Page) {
 	outcomes := lo.GroupBy(m.Results, func(r MutantResult) MutantOutcome { return r.Outcome })
 	hooks := lo.UniqBy(m.Results, func(r MutantResult) string { return r.Hook })
-	page.Textf("**%d of %d mutants killed**, %d not run. They cover all %d hooks and replaced classes; a test enforces that.",
+	page.Textf("**%d of %d mutants killed**, %d not run. "+
+		"They cover all %d hooks and replaced classes; a test enforces that.",
 		len(outcomes[Killed]), len(m.Results), len(outcomes[NotRun]), len(hooks))
 	page.Text(mutationMethod)
 

@@ -110,7 +110,10 @@ func (op *operation) planNewDocuments(b *bundle.Bundle) (map[string][]byte, erro
 	}
 
 	documents := b.DocumentsFor(stock, license, nil)
-	files := lo.MapKeys(documents, func(_ []byte, name string) string { return path.Join(newDocuments, name) })
+	files := map[string][]byte{}
+	for name, content := range documents {
+		files[path.Join(newDocuments, name)] = content
+	}
 	files[newNotice] = slices.Concat(withoutOurNotice(current, stock, installed),
 		bytes.TrimPrefix(documents[bundle.NoticeFile], stock))
 	return files, nil

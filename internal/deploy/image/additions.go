@@ -87,7 +87,11 @@ func CheckVariable(name, value string) error {
 }
 
 func (s Spec) additions() Additions {
-	return Additions{Env: s.Env, Files: lo.Associate(s.Files, func(f File) (string, string) { return f.Path, f.SHA256 })}
+	files := map[string]string{}
+	for _, f := range s.Files {
+		files[f.Path] = f.SHA256
+	}
+	return Additions{Env: s.Env, Files: files}
 }
 
 // label adds additionsLabel to labels, unless there are no additions.
@@ -158,7 +162,8 @@ func checkAdditions(files *tartree.Stack, config v1.Config) (declared Additions,
 			return declared, cmp.Or(err, errkind.Integrity.Errorf("%q is not the file that was added to the image", name))
 		}
 	}
-	if !slices.Equal(slices.Sorted(slices.Values(config.Env)), slices.Sorted(slices.Values(withEnv(config.Env, declared.Env)))) {
+	expected := withEnv(config.Env, declared.Env)
+	if !slices.Equal(slices.Sorted(slices.Values(config.Env)), slices.Sorted(slices.Values(expected))) {
 		return declared, errkind.Integrity.Errorf("one of the variables %q has changed since it was added to the image",
 			slices.Sorted(maps.Keys(declared.Env)))
 	}

@@ -92,7 +92,9 @@ func (s Spec) reuse(ctx context.Context, record cache.Record, store *cache.Cache
 }
 
 // keep stores a layer for [Spec.reuse]. If that fails, the next run builds it again.
-func keep(record cache.Record, store *cache.Cache, top v1.Layer, report PlatformImage, jars map[bundle.Coordinates]string) {
+func keep(record cache.Record, store *cache.Cache, top v1.Layer, report PlatformImage,
+	jars map[bundle.Coordinates]string,
+) {
 	digest, digestErr := top.Digest()
 	size, sizeErr := top.Size()
 	text, jsonErr := json.Marshal(report)

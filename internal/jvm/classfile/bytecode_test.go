@@ -74,7 +74,7 @@ func TestOnlyKnownIdiomsAreEquivalent(t *testing.T) {
 		{name: "a lambda with another body", a: callingLambda("lambda$m$0", "nop"), b: callingLambda("lambda$m$3", "pop")},
 		{name: "a lambda of another method", a: callingLambda("lambda$m$0", "nop"), b: callingLambda("lambda$n$0", "nop")},
 		{name: "a lambda that nothing calls", a: classtest.Class{Methods: methods{{Name: "lambda$m$0"}}}},
-		{name: "the outer last", a: withCode(outer + ", " + capture), b: withCode(capture + ", " + outer), idiom: "outer-last"},
+		{name: "outer last", a: withCode(outer + ", " + capture), b: withCode(capture + ", " + outer), idiom: "outer-last"},
 		{name: "another capture", a: withCode(outer + ", " + capture), b: withCode(another + ", " + outer)},
 		{name: "swapped captures", a: withCode(another + ", " + capture), b: withCode(capture + ", " + another)},
 		{name: "an added method", a: plain},

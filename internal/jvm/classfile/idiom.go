@@ -36,8 +36,8 @@ const (
 	idiomOuterLast = "outer-last"
 )
 
-// withOuterFirst returns k with the store of the outer instance moved before those of the captured variables. It returns
-// k itself unless k is straight-line code that begins with those stores in the other order; see idiomOuterLast.
+// withOuterFirst returns k with the store of the outer instance moved before those of the captured variables. It
+// returns k itself unless k is straight-line code that begins with those stores in the other order.
 func (k *code) withOuterFirst() *code {
 	const length = 3 // aload_0, the load of a parameter, and putfield
 	stores := func(at int, prefix string) bool {

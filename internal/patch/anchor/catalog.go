@@ -212,8 +212,8 @@ func (c *Catalog) For(t versions.Target) []FileHooks {
 	return out
 }
 
-// resolve returns the version of h to use for a target, which is h itself or the hook that it replaces. It returns false
-// if the target uses neither.
+// resolve returns the version of h to use for a target, which is h itself or the hook that it replaces. It returns
+// false if the target uses neither.
 func (c *Catalog) resolve(h Hook, t versions.Target) (Hook, bool) {
 	isOmitted := h.isFull && c.isMinimal || slices.ContainsFunc(c.omitted, func(l Layer) bool { return l.has(h) })
 	if isOmitted && h.replaced != nil {

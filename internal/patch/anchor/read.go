@@ -12,7 +12,6 @@ import (
 	"github.com/goccy/go-yaml"
 	"github.com/goccy/go-yaml/ast"
 	"github.com/goccy/go-yaml/parser"
-	"github.com/samber/lo"
 
 	"observer-patch/internal/textutil"
 	"observer-patch/internal/upstream/versions"
@@ -204,10 +203,14 @@ func (r *reader) sources(pos, upstreamPath string) (found []source) {
 
 // replacing links the versions of a hook, and returns the last one.
 func replacing(hooks []Hook) Hook {
-	if len(hooks) == 2 {
-		hooks[1].replaced = &hooks[0]
+	var last Hook
+	for i, h := range hooks {
+		last = h
+		if i > 0 {
+			last.replaced = &hooks[i-1]
+		}
 	}
-	return lo.LastOrEmpty(hooks)
+	return last
 }
 
 func (r *reader) errorf(pos, format string, args ...any) {
@@ -346,8 +349,11 @@ func (r *reader) hook(h *Hook, entry anchorEntry) {
 
 // older validates and sets the substitutions of each version of a hook. The argument what identifies it in messages.
 func (r *reader) older(hooks []Hook, what string, entries []olderEntry) {
+	var pos string
+	if len(hooks) > 0 {
+		pos = hooks[0].Pos
+	}
 	for _, entry := range entries {
-		pos := lo.FirstOrEmpty(hooks).Pos
 		older := Older{Releases: r.releases(pos, entry.Releases), From: entry.From, To: entry.To}
 		isUsed := false
 		for i, h := range hooks {

@@ -37,7 +37,8 @@ func TestSettingsInHomeApply(t *testing.T) {
 	t.Setenv("MAVEN_ARGS", "")
 	t.Setenv("MAVEN_OPTS", "")
 
-	_, err := new(Resolver).fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar(kafka, "kafka-clients", "4.1.0")}, false, nil)
+	_, err := new(Resolver).fetchFiles(t.Context(), t.TempDir(),
+		[]Coordinates{jar(kafka, "kafka-clients", "4.1.0")}, false, nil)
 	require.ErrorContains(t, err, "mirror-in-home")
 }
 
@@ -66,7 +67,8 @@ func TestMvnRunsNoCodeFromTheMirror(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, paths, byDefault, "the extension defaults to jar")
 
-	_, err = new(Resolver).fetchFiles(t.Context(), t.TempDir(), []Coordinates{jar("org.example", "library", "2")}, false, nil)
+	_, err = new(Resolver).fetchFiles(t.Context(), t.TempDir(),
+		[]Coordinates{jar("org.example", "library", "2")}, false, nil)
 	assert.True(t, IsNotPublished(err), err)
 }
 

@@ -69,8 +69,10 @@ func TestLockCoversEveryRelease(t *testing.T) {
 		entry := lock.Releases[v]
 		require.NotNil(t, entry, v)
 		for _, use := range neededUses(r) {
-			require.NotEmpty(t, entry.Uses[use], v, use)
+			require.NotEmpty(t, entry.Uses[use], "%s: %s", v, use)
 		}
+		// The sources jar of kafka-group-coordinator-api 4.3.2 was not available, so extra patches need that git tag.
+		require.Equal(t, slices.Contains(r.Sources, "maven") && v != "4.3.2", len(entry.Uses[versions.ExtraSources]) > 0, v)
 		for _, scala := range r.Scala {
 			compile := entry.Uses["classpath/"+scala]
 			lab := entry.Uses["lab/"+scala]
@@ -103,7 +105,7 @@ func TestLockCoversEveryRelease(t *testing.T) {
 func neededUses(r versions.Release) []string {
 	var out []string
 	if slices.Contains(r.Sources, "maven") {
-		out = append(out, "source", versions.ExtraSources)
+		out = append(out, "source")
 	}
 	for _, scala := range r.Scala {
 		out = append(out, "module/"+scala, "classpath/"+scala, "scalac/"+scala, "lab/"+scala)

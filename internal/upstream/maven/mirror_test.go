@@ -269,7 +269,8 @@ func TestMirrorIsAskedAgain(t *testing.T) {
 		require.NoError(t, err)
 		assert.True(t, strings.HasPrefix(paths[0], dir), "a fresh download bypasses the user's repository")
 
-		found, err := new(Resolver).resolveClasspaths(t.Context(), t.TempDir(), []Project{{Name: "p", Roots: []Coordinates{library}}})
+		found, err := new(Resolver).resolveClasspaths(t.Context(), t.TempDir(),
+			[]Project{{Name: "p", Roots: []Coordinates{library}}})
 		require.NoError(t, err)
 		assert.Equal(t, []Coordinates{library}, found["p"])
 

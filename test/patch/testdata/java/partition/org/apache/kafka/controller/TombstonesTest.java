@@ -134,9 +134,19 @@ public class TombstonesTest extends PartitionFixture {
     }
 
     @Test
+    public void anAnswerThatHasWaitedInTheSocketDoesNotHideAnAbsence() {
+        receive(0, 11, 12);
+        time().sleep(RETENTION_MS + 1);
+        var stale = MemoryRecords.withRecords(12L, Compression.NONE, 4, new SimpleRecord(new byte[1], new byte[1]));
+        assertFalse(partition().emptyIfTombstonesMissed(12, stale, 13, RETENTION_MS + 1));
+        receive(0, 20, 100);
+        assertEquals(0, logEnd());
+    }
+
+    @Test
     public void aShortAbsenceKeepsIt() {
         receive(0, 11, 12);
-        receive(RETENTION_MS, 20, 100);
+        receive(RETENTION_MS / 2, 20, 100);
         assertEquals(21, logEnd());
     }
 

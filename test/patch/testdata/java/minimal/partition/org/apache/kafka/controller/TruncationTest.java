@@ -586,6 +586,11 @@ public class TruncationTest extends PartitionFixture {
         # a transaction's record does not replace a later one, although its marker comes after that
         a( a ), 11, a( b ), true
         a( a ), 12, a,    false
+        # the old log ends inside a transaction
+        a(,     30, b,    true
+        a(,     11, a(,   false
+        a(,     30, a,    false
+        a( a(,  11, a(,   true
         """)
     public void theOldCopyStaysIfTheNewLogLacksAKey(String before, long offset, String now, boolean stays) throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
