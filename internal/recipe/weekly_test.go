@@ -27,11 +27,11 @@ import (
 )
 
 func newWeeklyWorkspace(t *testing.T) *workspace {
-	tier.CI(t)
 	return newWorkspace(t, newSmallRelease(t), lo.Must(anchor.ReadCatalog(observerpatch.Data())))
 }
 
 func TestTheVersionStandsOnce(t *testing.T) {
+	tier.CI(t)
 	w := newWeeklyWorkspace(t)
 	w.write("4.1.0.diff", "")
 	text := `image:
@@ -56,6 +56,7 @@ kafka: 4.1.0
 }
 
 func TestEveryTagGetsTheImage(t *testing.T) {
+	tier.CI(t)
 	w := newWeeklyWorkspace(t)
 	_, err := w.release()
 	require.NoError(t, err)
@@ -72,6 +73,7 @@ func TestEveryTagGetsTheImage(t *testing.T) {
 }
 
 func TestNoTagIsPushedIfOneIsRefused(t *testing.T) {
+	tier.CI(t)
 	w := newWeeklyWorkspace(t)
 	w.pushOtherVersion()
 	first := strings.TrimSuffix(w.push, "1") + "first"
@@ -85,6 +87,7 @@ func TestNoTagIsPushedIfOneIsRefused(t *testing.T) {
 }
 
 func TestAddedFilesAreLockedAndVerified(t *testing.T) {
+	tier.CI(t)
 	w := newWeeklyWorkspace(t)
 	w.write("jmx.yaml", "rules: []\n")
 	w.replace(DefaultFile, "out: image.tar", "out: image.tar, files: {/etc/jmx.yaml: jmx.yaml}, env: {A: b}")
@@ -116,6 +119,7 @@ func TestAddedFilesAreLockedAndVerified(t *testing.T) {
 }
 
 func TestARecipeWithoutAnImageGetsAVEXDocument(t *testing.T) {
+	tier.CI(t)
 	w := newWeeklyWorkspace(t)
 	text, _, _ := strings.Cut(w.read(DefaultFile), "image:")
 	w.write(DefaultFile, text)
@@ -129,6 +133,7 @@ func TestARecipeWithoutAnImageGetsAVEXDocument(t *testing.T) {
 }
 
 func TestABaseLayerIsDownloadedOnceAndMounted(t *testing.T) {
+	tier.CI(t)
 	w := newWeeklyWorkspace(t)
 	layer := lo.Must(w.image().Manifest()).Layers[0].Digest.String()
 	var mu sync.Mutex

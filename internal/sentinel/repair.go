@@ -8,6 +8,7 @@ import (
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/patch"
 	"observer-patch/internal/pipeline"
+	"observer-patch/internal/upstream"
 	"observer-patch/internal/upstream/source"
 	"observer-patch/internal/upstream/versions"
 )
@@ -51,13 +52,14 @@ func ProposeRepairs(ctx context.Context, p *pipeline.Pipeline, targets []version
 	return repairs, nil
 }
 
-// publishedSources returns a function that fetches upstream's own sources, even if p reads a local directory. The
-// function tries each version only once, and is not safe for concurrent use.
+// publishedSources returns a function that fetches upstream's own sources of the patched modules, even if p reads a
+// local directory. The function tries each version only once, and is not safe for concurrent use.
 func publishedSources(p *pipeline.Pipeline) SourceFunc {
 	fetch := map[string]func() (*source.Tree, error){}
 	return func(ctx context.Context, r versions.Release) (*source.Tree, error) {
 		if fetch[r.String()] == nil {
-			fetch[r.String()] = sync.OnceValues(func() (*source.Tree, error) { return p.Upstream.Fetch(ctx, r, p.Scope(r)) })
+			scope := upstream.ScopeOf(r, p.Catalog.Modules(r)...)
+			fetch[r.String()] = sync.OnceValues(func() (*source.Tree, error) { return p.Upstream.Fetch(ctx, r, scope) })
 		}
 		return fetch[r.String()]()
 	}

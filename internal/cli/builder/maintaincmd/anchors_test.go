@@ -220,7 +220,7 @@ func TestExplainShowsUpstreamsChange(t *testing.T) {
 
 	result := clitest.Run(t, "sentinel", "--data", data, "--version", "4.3.1", "--until", "check", "--out", t.TempDir())
 	assert.Equal(t, exit.Drift, result.Code)
-	assert.Contains(t, result.Stderr, "the patch does not apply to 1")
+	assert.Contains(t, result.Stderr, "of 2 targets, the patch does not apply to 2")
 
 	stdout = clitest.MustRun(t, "anchors", "explain", "--version", "4.1.0")
 	assert.Equal(t, "every anchor of 4.1.0 matches exactly once\n", stdout)
