@@ -1,12 +1,10 @@
 package operate
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/samber/lo"
 
@@ -14,74 +12,8 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
-	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
-
-// Request selects the brokers and topics of a promotion or demotion.
-type Request struct {
-	Brokers []int32
-	Racks   []string
-	// Topics limits the change to overrides of these topics. If empty, the cluster default changes, and a promotion
-	// also changes every override unless DefaultOnly is set.
-	Topics      []string
-	DefaultOnly bool
-	// IgnoreFile stores the default list in the cluster's configuration, although it comes from the observer.ids files.
-	// Brokers then stop reading those files.
-	IgnoreFile bool
-}
-
-// Step returns the request as a suggested command. kind is [advice.Promote] or [advice.Demote].
-func (r Request) Step(kind advice.Kind) advice.Step {
-	return advice.Step{Kind: kind, Targets: r.Targets()}
-}
-
-// Targets returns the request as the targets of a step.
-func (r Request) Targets() advice.Targets {
-	return advice.Targets{
-		Brokers:     r.Brokers,
-		Racks:       r.Racks,
-		Topics:      r.Topics,
-		DefaultOnly: r.DefaultOnly,
-		IgnoreFile:  r.IgnoreFile,
-	}
-}
-
-func (r Request) selects(b kafka.Broker) bool {
-	return kafka.ObserverList{IDs: r.Brokers, Racks: r.Racks}.Contains(b)
-}
-
-// editsFile reports whether the request changes the given scope's list in the observer.ids files.
-func (r Request) editsFile(s *kafka.Snapshot, scope string) bool {
-	return scope == kafka.ClusterDefault && s.Observers.UsesFile() && !r.IgnoreFile
-}
-
-// scopes returns the sorted, distinct topics, or only [kafka.ClusterDefault] if there are none. A scope is the level at
-// which an observer list is stored: a topic or the cluster default.
-func scopes(topics []string) []string {
-	if len(topics) == 0 {
-		return []string{kafka.ClusterDefault}
-	}
-	return slices.Compact(slices.Sorted(slices.Values(topics)))
-}
-
-// governs reports whether the observer list of the given scope applies to the topic.
-func governs(s *kafka.Snapshot, scope, topic string) bool {
-	return scope == topic || scope == kafka.ClusterDefault && Inherits(s, topic)
-}
-
-// Inherits reports whether the topic follows the default list.
-func Inherits(s *kafka.Snapshot, topic string) bool {
-	return topic != kafka.ClusterDefault && !s.Observers.Own(topic).List.Stored
-}
-
-// overridesWhere returns the topics that have their own observer list and whose list satisfies f.
-func overridesWhere(s *kafka.Snapshot, f func(kafka.ObserverList) bool) []string {
-	return lo.Filter(s.Observers.Overrides(), func(topic string, _ int) bool {
-		own := s.Observers.Own(topic).List
-		return own.Stored && f(own.Value)
-	})
-}
 
 // PlanPromotion plans the removal of brokers from observer lists. It returns an [errkind.Refused] error if a named
 // broker is unknown or offline with replicas, or if a full replica keeps records that its leader has lost.
@@ -174,61 +106,6 @@ func (c *Change) notePromotionRisks(s *kafka.Snapshot) {
 	}
 }
 
-// neededDespite returns the brokers that the updates demote although partitions need them to reach min.insync.replicas,
-// and the names of those partitions. Turning automatic promotion off demotes the observers that it has promoted.
-func neededDespite(s *kafka.Snapshot, updates kafka.ConfigUpdates) (brokers []int32, partitions []string) {
-	var disputed []int32
-	if _, changesFiles := updates.File(); changesFiles {
-		disputed = s.Observers.Disputed()
-	}
-
-	after := *s
-	after.Observers = s.Observers.With(updates)
-	for p := range health.Partitions(&after) {
-		demoted := lo.Filter(p.Replicas, func(b int32, _ int) bool {
-			before := p
-			before.Snapshot = s
-			isPromoted := !s.Observer(p.Topic, p.Partition, b) || p.InISR(b) && before.AutoPromotes()
-			if len(s.Observers.Ambiguous) > 0 { // only the ISR shows the roles
-				isPromoted = p.InISR(b)
-			}
-			return p.IsObserver(b) && (isPromoted || slices.Contains(disputed, b))
-		})
-		if len(demoted) > 0 && p.AwaitsPromotion() {
-			brokers = lo.Union(brokers, demoted)
-			partitions = append(partitions, p.Name())
-		}
-	}
-	slices.Sort(brokers)
-	return brokers, partitions
-}
-
-// checkDemotion refuses updates that demote a broker which a partition needs. The leader would keep it in the ISR for
-// now, but would not admit it again after a restart.
-func checkDemotion(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
-	brokers, partitions := neededDespite(s, updates)
-	if len(brokers) == 0 {
-		return nil
-	}
-	return advice.Refusef("writes to %s depend on %s, because too few other replicas are in sync, and an observer "+
-		"would not rejoin the ISR after a restart. First restore the other replicas; %s shows how",
-		textutil.JoinFirst(partitions), textutil.Brokers(brokers), advice.Step{Kind: advice.Status})
-}
-
-// checkDemotionUnlessRepair is like [checkDemotion], but only adds a warning while a list or a policy is invalid. No
-// other change is possible until then, so an outage must not block the repair.
-func (c *Change) checkDemotionUnlessRepair(s *kafka.Snapshot) error {
-	if len(s.Observers.Ambiguous) == 0 {
-		return checkDemotion(s, c.Updates)
-	}
-	if brokers, partitions := neededDespite(s, c.Updates); len(brokers) > 0 {
-		promote := Request{Brokers: brokers}.Step(advice.Promote)
-		c.note("Writes to %s depend on %s, and an observer would not rejoin the ISR after a restart. After this repair, "+
-			"run %s.", textutil.JoinFirst(partitions), textutil.Brokers(brokers), promote)
-	}
-	return nil
-}
-
 // unlist removes the selected brokers from the topic's list. A rack that is only partly promoted is replaced by the IDs
 // of its other brokers, which fails while any broker's rack is unknown.
 func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
@@ -263,78 +140,6 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 		Brokers: lo.Without(before.IDs, after.IDs...),
 		Racks:   lo.Without(before.Racks, after.Racks...),
 	})
-	return nil
-}
-
-// PlanDemotion plans the addition of brokers to observer lists. It returns an [errkind.Refused] error if a broker, a
-// rack or the configuration is unknown, if only observers would remain online, or if a partition without automatic
-// promotion needs one of the brokers to reach min.insync.replicas.
-func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
-	if err := checkRequest(s, r, kafka.ObserverList{}); err != nil {
-		return Change{}, err
-	}
-
-	c := newChange()
-	if len(r.Racks) > 0 && (!hasOverrides(s) || r.editsFile(s, scopes(r.Topics)[0])) {
-		r.Brokers, r.Racks = s.BrokersWhere(r.selects), nil
-		if unknown := lo.Without(s.BrokersWhere(kafka.Broker.RackUnknown), r.Brokers...); len(unknown) > 0 {
-			return Change{}, advice.Refusef("this list holds only broker IDs, and the rack of offline %s is unknown; specify "+
-				"%s instead, and any offline brokers of that rack", textutil.Brokers(unknown), textutil.Brokers(r.Brokers))
-		}
-		c.note("This list holds only broker IDs: brokers that join the rack later will not be observers.")
-	}
-
-	for _, topic := range scopes(r.Topics) {
-		if err := c.list(s, topic, r); err != nil {
-			return Change{}, err
-		}
-	}
-
-	exempt := overridesWhere(s, func(l kafka.ObserverList) bool {
-		return slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return r.selects(b) && !l.Contains(b) })
-	})
-	if len(r.Topics) == 0 && len(exempt) > 0 {
-		c.note("Topics with their own list change only with --topic: %s.", textutil.JoinFirst(exempt))
-	}
-
-	c.resolve(s, scopes(r.Topics), r)
-	for _, e := range c.Edits {
-		if !c.After.Of(e.Topic).List.Value.Equal(e.After) {
-			return Change{}, advice.Refusef("%q cannot be stored: rack names must not contain commas, brackets or "+
-				"surrounding spaces; specify the brokers by ID", e.After)
-		}
-	}
-	err := c.checkDemotionUnlessRepair(s)
-	return c, err
-}
-
-// list adds the selected brokers to the topic's observer list. Adding a rack removes the IDs of its brokers.
-func (c *Change) list(s *kafka.Snapshot, topic string, r Request) error {
-	before := s.Observers.Of(topic).List.Value
-	newRacks := lo.Without(r.Racks, before.Racks...)
-	newIDs := lo.Reject(r.Brokers, func(b int32, _ int) bool { return before.Contains(s.Broker(b)) })
-	ids := slices.Concat(before.IDs, newIDs)
-	ids = slices.DeleteFunc(ids, func(b int32) bool { return slices.Contains(newRacks, s.Broker(b).Rack) })
-	after := kafka.NewObserverList(ids, slices.Concat(before.Racks, newRacks))
-	staysFull := func(b kafka.Broker) bool { return b.Alive && !after.Contains(b) }
-	if !after.Equal(before) && !slices.ContainsFunc(s.Brokers, staysFull) {
-		return advice.Refusef("this would make every running broker an observer")
-	}
-	c.store(s, topic, after, r)
-
-	ownLists := overridesWhere(s, func(l kafka.ObserverList) bool { return len(l.IDs)+len(l.Racks) > 0 })
-	c.addUndo(s, topic, advice.Promote, Request{
-		Brokers:     lo.Without(after.IDs, before.IDs...),
-		Racks:       newRacks,
-		DefaultOnly: topic == kafka.ClusterDefault && len(ownLists) > 0,
-	})
-
-	// The undo step above promotes the new racks, which also removes their brokers' IDs from the list. Add back the IDs
-	// that were listed before, including brokers whose rack is unknown now.
-	subsumed := lo.Filter(before.IDs, func(b int32, _ int) bool {
-		return !slices.Contains(after.IDs, b) || len(newRacks) > 0 && s.Broker(b).RackUnknown()
-	})
-	c.addUndo(s, topic, advice.Demote, Request{Brokers: subsumed})
 	return nil
 }
 
@@ -382,113 +187,6 @@ func (c *Change) addUndo(s *kafka.Snapshot, topic string, kind advice.Kind, r Re
 		r.Topics = []string{topic}
 	}
 	c.Undo = append(c.Undo, r.Step(kind))
-}
-
-// PlanReset plans the deletion of the topics' overrides of the given settings. If the last argument is true, it also
-// deletes the observer settings that brokers ignore, because they are invalid or need the full profile, and the notes
-// that are of no use.
-func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, invalid bool) (Change, error) {
-	if err := CheckTopics(s, topics); err != nil {
-		return Change{}, err
-	}
-
-	c := newChange()
-	for _, topic := range topics {
-		for _, setting := range settings {
-			if _, stored := s.Observers.Configs[setting.Key(topic)]; stored {
-				c.Updates[setting.Key(topic)] = nil
-			}
-		}
-	}
-
-	if invalid {
-		for key := range s.Observers.Invalid {
-			c.Updates[key] = nil
-		}
-		for _, name := range uselessNotes(s) {
-			for key := range s.Observers.NoteConfigs(name) {
-				c.Updates[key] = nil
-			}
-		}
-	}
-
-	for _, key := range slices.Sorted(maps.Keys(c.Updates)) {
-		c.note("delete %q", key+"="+s.Observers.Configs[key])
-	}
-
-	if invalid {
-		for _, key := range s.IgnoredSettings {
-			c.Updates[key] = nil
-			c.note("delete %q", key)
-		}
-	}
-
-	if len(c.Updates) == 0 {
-		c.note("nothing to delete")
-	}
-
-	c.resolve(s, nil, Request{})
-	for _, topic := range topics {
-		before := s.Observers.Of(topic).List
-		after := c.After.Of(topic).List
-		c.Edits = append(c.Edits, Edit{Topic: topic, Before: before.Value, After: after.Value})
-		if before.Stored && !after.Stored && s.Observers.UsesFile() {
-			c.note("No default list is stored, so the observer.ids files apply.")
-		}
-	}
-	err := c.checkDemotionUnlessRepair(s)
-	return c, err
-}
-
-// CheckTopics returns an error unless the observer configuration is readable, and can have overrides for the topics.
-// Each topic must exist or have an override already.
-func CheckTopics(s *kafka.Snapshot, topics []string) error {
-	if s.Observers.Unknown {
-		return advice.Refusef("the current list of observers cannot be read, and would be lost: %s",
-			strings.Join(s.Missing, "; "))
-	}
-	if err := checkFullProfile(s, "--topic (and policy's --rack)"); err != nil && len(topics) > 0 {
-		return err
-	}
-	if len(topics) > 0 && s.Observers.ZooKeeper {
-		return advice.Refusef("overrides per topic require KRaft; omit --topic to address all topics")
-	}
-
-	for _, topic := range lo.Without(topics, s.Observers.Overrides()...) {
-		if s.Topic(topic) == nil {
-			return errkind.Invalid.Wrap(&kafka.NoTopicError{Topic: topic})
-		}
-	}
-	return nil
-}
-
-// checkRequest validates the request's topics. It refuses brokers and racks that are neither in the cluster nor on the
-// given observer list.
-func checkRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error {
-	if err := CheckTopics(s, r.Topics); err != nil {
-		return err
-	}
-
-	ids := s.BrokersWhere(func(kafka.Broker) bool { return true })
-	if missing := lo.Without(r.Brokers, slices.Concat(ids, extra.IDs)...); len(missing) > 0 {
-		return advice.Refusef("there is no broker %d; the cluster has %s", missing[0], textutil.JoinIDs(ids))
-	}
-	if missing := lo.Without(r.Racks, slices.Concat(s.Racks(), extra.Racks)...); len(missing) > 0 {
-		return advice.Refusef("no broker is known to be in rack %q; the cluster reports %s", missing[0],
-			cmp.Or(textutil.JoinAnd(s.Racks()), "no racks"))
-	}
-	return nil
-}
-
-// hasReplicas reports whether the broker hosts any of the topics, or any topic at all if none is given.
-func hasReplicas(s *kafka.Snapshot, broker int32, topics []string) bool {
-	for p := range health.Partitions(s) {
-		isSelected := len(topics) == 0 || slices.Contains(topics, p.Topic.Name)
-		if slices.Contains(p.Replicas, broker) && isSelected {
-			return true
-		}
-	}
-	return false
 }
 
 // uselessNotes returns the notes that 'policy reset --invalid' deletes with the minimal profile: those that are

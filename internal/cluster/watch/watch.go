@@ -8,7 +8,7 @@
 //  1. Scan: watch.go reads the cluster.
 //  2. Decide: decide.go chooses at most one promotion or demotion.
 //  3. Act: act.go checks that action again, writes it to the [Journal], and submits it.
-//  4. Record: state.go finds its outcome in the next snapshots, even after a restart.
+//  4. Record: stored_state.go finds its outcome in the next snapshots, even after a restart.
 package watch
 
 import (
