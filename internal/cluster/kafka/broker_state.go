@@ -182,7 +182,7 @@ func (c *Client) lastingState(ctx context.Context, s *Snapshot, broker int32) Br
 	maps.DeleteFunc(state.refused, func(id PartitionID, _ Setting) bool { return s.Topic(id.Topic) == nil })
 	for wait := firstPause; len(state.refused) > 0; wait *= 2 {
 		left := CatchUpWindow - time.Since(began)
-		if left <= 0 || !pause(ctx, min(wait, left)) {
+		if left <= 0 || !Pause(ctx, min(wait, left)) {
 			break
 		}
 		earlier := state.refused

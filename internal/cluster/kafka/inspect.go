@@ -91,7 +91,7 @@ func (c *Client) inspect(ctx context.Context, topics []string, forReport bool) (
 		if !errors.Is(err, errChanged) {
 			return s, err
 		}
-		if !pause(ctx, retryBackoff) {
+		if !Pause(ctx, retryBackoff) {
 			return nil, ctx.Err()
 		}
 	}
@@ -358,14 +358,4 @@ func (in *inspection) readTimestamps(ctx context.Context, s *Snapshot) {
 			r.Delay.Estimate = Known(age)
 		}
 	})
-}
-
-// pause waits for d, and returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }

@@ -50,7 +50,7 @@ func (in *inspection) watchFollowers(ctx context.Context, s *Snapshot, leadersAs
 		if time.Since(began) >= suspectAfter { // in every round, because a restarted broker stops its replicas one by one
 			pending = in.withoutStopped(ctx, pending)
 		}
-		if len(pending) == 0 || elapsed >= CatchUpWindow || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
+		if len(pending) == 0 || elapsed >= CatchUpWindow || !Pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
 			return
 		}
 	}
@@ -122,7 +122,7 @@ func (in *inspection) watchWatermarks(ctx context.Context, leaders []replica) []
 
 		in.listOffsetsAs(ctx, consumerReplica, leaders, itself, always(latestOffset), record)
 		leaders = slices.DeleteFunc(leaders, func(r replica) bool { return r.Watermark >= r.End.Value })
-		if len(leaders) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
+		if len(leaders) == 0 || last || !Pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
 			return leaders
 		}
 	}
@@ -142,7 +142,7 @@ func (in *inspection) findDetached(ctx context.Context, s *Snapshot) {
 		last := time.Since(began) >= CatchUpWindow
 		in.probeRedirects(ctx, pending, func(r replica, redirected bool) { r.Detached = redirected })
 		pending = slices.DeleteFunc(pending, func(r replica) bool { return !r.Detached })
-		if len(pending) == 0 || last || !pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
+		if len(pending) == 0 || last || !Pause(ctx, min(wait, CatchUpWindow-time.Since(began))) {
 			return
 		}
 	}

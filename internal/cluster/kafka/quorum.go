@@ -156,7 +156,7 @@ func (c *Client) confirmNodes(ctx context.Context, s *Snapshot) []int32 {
 // It also returns when the leader changes, because timestamps from different leaders cannot be compared.
 func (c *Client) watchQuorum(ctx context.Context, s *Snapshot, done func(*Quorum) bool) *Quorum {
 	last := s.Quorum
-	for began := time.Now(); time.Since(began) < CatchUpWindow && !done(last) && pause(ctx, quorumPause); {
+	for began := time.Now(); time.Since(began) < CatchUpWindow && !done(last) && Pause(ctx, quorumPause); {
 		if q, err := c.describeQuorum(ctx, s.alive()); err == nil {
 			last = q
 		}
@@ -174,7 +174,7 @@ func (c *Client) describeQuorum(ctx context.Context, brokers []int32) (*Quorum, 
 	defer cancel()
 	for {
 		q, err := askUntilAnswered(ctx, c, brokers, hedgeDelay, readQuorum)
-		if !kerr.IsRetriable(err) || !pause(ctx, retryBackoff) {
+		if !kerr.IsRetriable(err) || !Pause(ctx, retryBackoff) {
 			return q, err
 		}
 	}

@@ -26,7 +26,7 @@ func (s twoSites) Broker(id int32) kmsg.Requestor {
 func (twoSites) Close() {}
 
 func (s twoSites) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	if s.broker == 1 && !pause(ctx, 50*time.Millisecond) {
+	if s.broker == 1 && !Pause(ctx, 50*time.Millisecond) {
 		return nil, ctx.Err()
 	}
 	switch req.(type) {

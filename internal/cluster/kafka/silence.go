@@ -21,7 +21,7 @@ import (
 func (c *Client) onFencing(ctx context.Context, brokers []int32, fenced func()) {
 	for _, id := range brokers { // any of them may be silent
 		go func() {
-			for pause(ctx, hedgeDelay) {
+			for Pause(ctx, hedgeDelay) {
 				req := kmsg.NewPtrMetadataRequest()
 				req.Topics = []kmsg.MetadataRequestTopic{} // nil means all
 				resp, err := req.RequestWith(ctx, c.transport.Broker(id))
@@ -48,7 +48,7 @@ func (c *Client) awaitCommit(ctx context.Context, brokers []int32, deadline time
 
 	received := AskEach(brokers, func(id int32) bool {
 		first, err := readFeatures(ctx, c.transport.Broker(id))
-		for err == nil && pause(ctx, longestPause) {
+		for err == nil && Pause(ctx, longestPause) {
 			if c.receivesMetadata(ctx, id, first.metadataOffset) {
 				cancel()
 				return true

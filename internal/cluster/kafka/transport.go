@@ -102,7 +102,7 @@ func (r retrying) Request(ctx context.Context, req kmsg.Request) (kmsg.Response,
 		announced := time.Duration(resp.(*kmsg.FetchResponse).ThrottleMillis) * time.Millisecond
 		deadline, hasDeadline := ctx.Deadline()
 		leavesNoTime := hasDeadline && time.Until(deadline) < max(wait, announced)+r.timeout
-		if leavesNoTime || max(wait, announced) > quotaWindow || !pause(ctx, wait) {
+		if leavesNoTime || max(wait, announced) > quotaWindow || !Pause(ctx, wait) {
 			return nil, cmp.Or(ctx.Err(), errThrottled)
 		}
 	}

@@ -217,12 +217,8 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 
 // pauseAfterPoll waits before the next poll, given the start of the last one. It returns ctx.Err() if ctx ends first.
 func pauseAfterPoll(ctx context.Context, start time.Time) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(max(pollInterval, pollBackoff*time.Since(start))):
-		return nil
-	}
+	kafka.Pause(ctx, max(pollInterval, pollBackoff*time.Since(start)))
+	return ctx.Err()
 }
 
 // Interruption replaces [context.Canceled] with a plain error, so that the caller can wrap it in a message that

@@ -51,7 +51,7 @@ func agreedSnapshot(ctx context.Context, client *kafka.Client) (*kafka.Snapshot,
 	wait, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	for wait.Err() == nil && !brokersAgree(wait, client, s.Brokers, topics) {
-		time.Sleep(pollInterval)
+		kafka.Pause(wait, pollInterval)
 	}
 	return client.Snapshot(ctx)
 }

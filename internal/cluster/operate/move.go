@@ -120,10 +120,8 @@ func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error
 
 		progress.Left += queued
 		m.Progress(progress)
-		select {
-		case <-ctx.Done():
+		if !kafka.Pause(ctx, max(pause, time.Since(start))) {
 			return ctx.Err()
-		case <-time.After(max(pause, time.Since(start))):
 		}
 		pause = min(2*pause, time.Second)
 	}

@@ -41,10 +41,8 @@ func Await(ctx context.Context, pending func() (string, error)) error {
 			return fmt.Errorf("%w after %s waiting for %s", ErrTimeout, timeout, what)
 		}
 
-		select {
-		case <-ctx.Done():
+		if !kafka.Pause(ctx, max(pollInterval, (time.Since(start)-settleTimeout)/100)) {
 			return ctx.Err()
-		case <-time.After(max(pollInterval, (time.Since(start)-settleTimeout)/100)):
 		}
 	}
 }

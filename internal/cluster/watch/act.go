@@ -89,8 +89,8 @@ func runUnattended(ctx context.Context, client *kafka.Client, s *kafka.Snapshot,
 
 func (w *Watcher) execute(ctx context.Context, s *kafka.Snapshot, a action) error {
 	if a.Verb == demote {
-		if err := wait(ctx, recheckDelay); err != nil {
-			return err
+		if !kafka.Pause(ctx, recheckDelay) {
+			return ctx.Err()
 		}
 	}
 

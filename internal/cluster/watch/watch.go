@@ -121,7 +121,7 @@ func (w *Watcher) disconnect() {
 func (w *Watcher) Run(ctx context.Context) {
 	defer w.Wait()
 	for ctx.Err() == nil {
-		_ = wait(ctx, w.Scan(ctx)) // fails only if ctx has ended
+		kafka.Pause(ctx, w.Scan(ctx))
 	}
 }
 
@@ -256,12 +256,4 @@ func (c changeLog) changed(subject string, record any) bool {
 	last := c.logged[subject]
 	c.logged[subject] = record
 	return !reflect.DeepEqual(last, record)
-}
-
-func wait(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
-	return ctx.Err()
 }

@@ -59,10 +59,7 @@ func (pl *planner) establishFencing(ctx context.Context) error {
 		}
 
 		pl.Operator.Notify(AwaitingLeases{Brokers: fencing.Brokers, Remaining: remaining})
-		select {
-		case <-ctx.Done():
-		case <-time.After(remaining):
-		}
+		kafka.Pause(ctx, remaining)
 	}
 }
 

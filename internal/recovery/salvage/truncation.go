@@ -140,10 +140,8 @@ func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, expo
 func (s *salvageRun) awaitApprovedTruncations(ctx context.Context) {
 	const patience, shortestPause = 10 * time.Second, 100 * time.Millisecond
 	for began := time.Now(); time.Since(began) < patience && s.hasUnusedApproval(ctx); {
-		select {
-		case <-ctx.Done():
+		if !kafka.Pause(ctx, shortestPause+time.Since(began)/3) {
 			return
-		case <-time.After(shortestPause + time.Since(began)/3):
 		}
 	}
 }

@@ -90,13 +90,8 @@ func (st *Store) KeepHold(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(renewalInterval):
-				_ = st.SaveHold(ctx) // Admission.NoticeExpiry reports the only consequence of an error
-			}
+		for kafka.Pause(ctx, renewalInterval) {
+			_ = st.SaveHold(ctx) // Admission.NoticeExpiry reports the only consequence of an error
 		}
 	})
 	return func() {
