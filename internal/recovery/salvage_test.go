@@ -201,7 +201,7 @@ func TestALaterRunTakesOver(t *testing.T) {
 		var once sync.Once
 		c.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			if req.Key() == kmsg.OffsetCommit.Int16() {
-				once.Do(func() { c.SetDefault("observer.note.recovery.0", `{"owner":"another"}`) })
+				once.Do(func() { c.SetDefault("observer.note.recovery.0", `v1:{"owner":"another"}`) })
 			}
 			return nil
 		})

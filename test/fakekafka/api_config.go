@@ -132,7 +132,6 @@ func (c *Cluster) describeState(r kmsg.DescribeConfigsRequestResource) []kmsg.De
 	isMinimal := slices.Contains(c.spec.Minimal, b.id)
 	switch {
 	case selected && slices.Contains(c.spec.WithoutHold, b.id):
-		add("generation", "4")
 	case selected && isMinimal:
 		add("generation", "5")
 	case selected:

@@ -66,7 +66,7 @@ type Spec struct {
 	// SkipsMarkers makes coordinators treat a partition without a leader as deleted, and end a transaction without
 	// writing its marker there. Kafka 4.3 does that.
 	SkipsMarkers bool
-	// WithoutHold lists the brokers that run an older generation of the patch, which ignores a hold.
+	// WithoutHold lists the brokers that do not report their patch, and ignore a hold.
 	WithoutHold []int32
 	// ClockAhead is how far the brokers' clocks are ahead of the caller's, for the expiry of a hold.
 	ClockAhead time.Duration

@@ -223,7 +223,7 @@ func TestDrainCorrectsAClientThatMissedItsMark(t *testing.T) {
 		},
 		{
 			name:    "the other client stores a layout that omits the drained broker",
-			late:    func(c ctltest.Console) { c.SetDefault(layoutKey, `{"default":"3+1"}`) },
+			late:    func(c ctltest.Console) { c.SetDefault(layoutKey, `v1:{"default":"3+1"}`) },
 			scratch: []int32{3, 1},
 		},
 	}

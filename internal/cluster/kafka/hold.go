@@ -22,8 +22,6 @@ const (
 
 	holdNote      = "hold"
 	holdExpiryKey = NotePrefix + holdNote + ".expiry"
-	// holdGeneration is the first generation of the patch that supports the hold.
-	holdGeneration = 5
 	// digestsPerKey keeps a config value below the protocol's limit of 32,767 bytes.
 	digestsPerKey = 3000
 )
@@ -176,9 +174,9 @@ func (s *Snapshot) BrokerTime() time.Time {
 	return now.Add(slices.Max(offsets))
 }
 
-// BrokersWithoutHold returns the online brokers that are not known to support the hold.
+// BrokersWithoutHold returns the online brokers that have not reported their patch, and so may ignore a hold.
 func (s *Snapshot) BrokersWithoutHold() []int32 {
 	return s.BrokersWhere(func(b Broker) bool {
-		return b.Alive && !b.Unresponsive && s.States[b.ID].Generation < holdGeneration
+		return b.Alive && !b.Unresponsive && s.States[b.ID].Generation == 0
 	})
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // This file encodes notes, the JSON documents that this tool stores in the cluster's dynamic configuration. The stored
-// text is "vVERSION:JSON" or "vVERSION:zstd:BASE64". Bare JSON counts as version 1.
+// text is "vVERSION:JSON" or "vVERSION:zstd:BASE64".
 const (
 	// noteVersion must grow whenever a field of any note changes its meaning. A new field needs no new version, because
 	// readers refuse unknown fields.
@@ -84,7 +84,7 @@ func packNote(document []byte) (string, error) {
 func unpackNote(text string) ([]byte, error) {
 	header := noteHeader.FindStringSubmatch(text)
 	if header == nil {
-		return []byte(text), nil
+		return nil, errors.New("it does not begin with a version, such as v1")
 	}
 	if version, _ := strconv.Atoi(header[1]); version > noteVersion {
 		return nil, fmt.Errorf("%w: it has version %d, and this program reads %d", ErrNewerNote, version, noteVersion)

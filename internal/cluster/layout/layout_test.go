@@ -24,11 +24,11 @@ func TestDamagedNotes(t *testing.T) {
 		name string
 		note string
 	}{
-		{name: "half a document", note: `{`},
-		{name: "one number", note: `{"default":"3"}`},
-		{name: "a negative number", note: `{"default":"-1+1"}`},
-		{name: "no full replica", note: `{"shapes":[{"topics":"x"}]}`},
-		{name: "a field that would be lost", note: `{"shapes":[{"replicas":[{"count":1}],"future":1}]}`},
+		{name: "half a document", note: `v1:{`},
+		{name: "one number", note: `v1:{"default":"3"}`},
+		{name: "a negative number", note: `v1:{"default":"-1+1"}`},
+		{name: "no full replica", note: `v1:{"shapes":[{"topics":"x"}]}`},
+		{name: "a field that would be lost", note: `v1:{"shapes":[{"replicas":[{"count":1}],"future":1}]}`},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {

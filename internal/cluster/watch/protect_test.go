@@ -320,7 +320,7 @@ var protectRules = map[string]func(f *fixture){
 		var once sync.Once
 		f.Intercept(func(_ int, _ int32, req kmsg.Request) error {
 			if fakekafka.Mutates(req) {
-				once.Do(func() { f.SetDefault(key, `{"default":"3+2"}`) })
+				once.Do(func() { f.SetDefault(key, `v1:{"default":"3+2"}`) })
 			}
 			return nil
 		})

@@ -329,7 +329,7 @@ var rules = map[string]func(f *fixture){
 	"a layout that is being stored delays no promotion": func(f *fixture) {
 		f.Intercept(func(n int, _ int32, _ kmsg.Request) error {
 			if f.Defaults()[policyKey] == off {
-				f.SetDefault(kafka.NotePrefix+"layout.0", fmt.Sprintf(`{"drained":[%d]}`, 100+n))
+				f.SetDefault(kafka.NotePrefix+"layout.0", fmt.Sprintf(`v1:{"drained":[%d]}`, 100+n))
 			}
 			return nil
 		})

@@ -15,7 +15,7 @@ import (
 // "topics" encodes the ID of one topic, and "#0" refers to that topic.
 func TestUntrustedNotes(t *testing.T) {
 	recovery := func(fields string) map[string]string {
-		return map[string]string{"observer.note.recovery.0": `{"topics":"AAAAAAAA",` + fields + `}`}
+		return map[string]string{"observer.note.recovery.0": `v1:{"topics":"AAAAAAAA",` + fields + `}`}
 	}
 	running := func(fields string) map[string]string {
 		return recovery(`"phase":"electing","running":{` + fields + `}`)
@@ -24,7 +24,7 @@ func TestUntrustedNotes(t *testing.T) {
 		return recovery(`"temporaryOverrides":{"assignments":[{"key":{"topic":"#0"},` + fields + `}]}`)
 	}
 	report := func(fields string) map[string]string {
-		return map[string]string{"observer.note.report.0": "{" + fields + "}"}
+		return map[string]string{"observer.note.report.0": "v1:{" + fields + "}"}
 	}
 
 	tests := []struct {
@@ -80,7 +80,7 @@ func TestUntrustedNotes(t *testing.T) {
 
 func FuzzNotes(f *testing.F) {
 	f.Add(`v1:{"truncationOffsets":{"#0":{"0":1}},"topics":"AAAAAAAA"}`)
-	f.Add(`{"exports":[{"dir":"/a","partitions":[{"topic":"a"}]}]}`)
+	f.Add(`v1:{"exports":[{"dir":"/a","partitions":[{"topic":"a"}]}]}`)
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, name := range []string{kafka.RecoveryNote, "report", state.SettledNote} {
 			s := &kafka.Snapshot{Observers: kafka.ParseObservers(map[string]string{kafka.NotePrefix + name + ".0": text}, false)}
