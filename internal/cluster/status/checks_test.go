@@ -124,14 +124,14 @@ func TestChecks(t *testing.T) {
 		},
 		{
 			name:     "a damaged layout",
-			cluster:  noSpare + "\n config note.layout.0={",
+			cluster:  noSpare + "\n config note.layout.0=v1:{",
 			verdict:  status.Unknown,
 			findings: ids{"note-unreadable"},
 		},
-		{name: "a damaged report", cluster: caughtUp + "\n config note.report.0={", verdict: status.OK},
+		{name: "a damaged report", cluster: caughtUp + "\n config note.report.0=v1:{", verdict: status.OK},
 		{
 			name:     "a damaged switchover",
-			cluster:  caughtUp + "\n config note.switchover.0={",
+			cluster:  caughtUp + "\n config note.switchover.0=v1:{",
 			verdict:  status.Unknown,
 			findings: ids{"note-unreadable"},
 		},

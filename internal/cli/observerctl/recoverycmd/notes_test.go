@@ -21,7 +21,7 @@ import (
 func TestABadNoteChangesNothingAndHasAWayOut(t *testing.T) {
 	for name, note := range map[string]string{
 		"the recovery note has a newer format version": `recovery v2:{}`,
-		"a relative path": `recovery {"exports":[{"dir":"../etc"}]}`,
+		"a relative path": `recovery v1:{"exports":[{"dir":"../etc"}]}`,
 		"the note about salvaged files has a newer format version": `settled v2:[]`,
 	} {
 		t.Run(name, func(t *testing.T) {
