@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -165,8 +164,8 @@ func testLastCopy(f framework.Fixture) {
 	requireKept()
 }
 
-// testCompactedEpoch lets compaction remove a whole leader epoch while the observer is down. Kafka then truncates the
-// observer below its high watermark, although no record was lost, so the observer must not stop.
+// testCompactedEpoch lets compaction remove all records of a leader epoch while the observer is down. Stock Kafka then
+// truncates the observer below its high watermark, although no record was lost. The observer must simply follow.
 func testCompactedEpoch(f framework.Fixture, observer int32) {
 	const topic = "compacted"
 	// Make offset 1 the only record of its leader epoch. Idempotence is disabled, because the cleaner retains the last
@@ -186,18 +185,19 @@ func testCompactedEpoch(f framework.Fixture, observer int32) {
 		require.Contains(t, log, int64(0))
 		require.NotContains(t, log, int64(1))
 	})
-	f.Reassign(topic, 1, observer) // the new replica on broker 1 never sees the epoch of offset 1
+	f.Reassign(topic, 1, observer) // only an empty batch tells the new replica of that epoch
 
+	truncations := func() int {
+		lines, err := framework.CountLogLines(f.Cluster.Node(observer), 0, "Truncating partition compacted-0")
+		require.NoError(f, err)
+		return lines
+	}
+	before := truncations()
 	f.Restart(observer)
-	truncatedTo := map[versions.Profile]int{versions.Full: 1, versions.Minimal: 0}[f.Profile(observer)] // starts over
-	f.AwaitLogLine(observer, fmt.Sprintf("Truncating partition compacted-0 with TruncationState(offset=%d,", truncatedTo))
 	f.AwaitReplicated(observer, topic, slices.Max(slices.Collect(maps.Keys(f.Replica(f, 1, topic)))))
 	f.AwaitGauges(observer, framework.Gauges{"ObserverDivergedCount": 0})
-	f.Await("the observer keeps no old copy", func(t *assert.CollectT) {
-		copies, err := filepath.Glob(filepath.Join(f.ReplicaDir(t, observer, topic), "observer-old-copy-*"))
-		require.NoError(t, err)
-		require.Empty(t, copies)
-	})
+	assert.Equal(f, before, truncations())
+	assert.Empty(f, f.Glob(observer, topic+"-0/observer-old-copy-*"))
 }
 
 // testSave makes the leader lose records. The observer must stop fetching, and save the lost records to files.
