@@ -62,7 +62,8 @@ func TestEveryCommandOnAVersionThatIsNewerThanTheTool(t *testing.T) {
 	} {
 		args := strings.Fields(expand.Replace(step.line))
 		tried[args[0]] = true
-		result := clitest.RunProcess(t, append(args, "--data", data)...)
+		t.Log(args)
+		result := clitest.Run(t, append(args, "--data", data)...)
 		assert.Equal(t, step.code, result.Code, "%s\n%s", step.line, result.Output())
 	}
 
