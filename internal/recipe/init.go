@@ -47,7 +47,8 @@ func Init(file string, start Start, matrix *versions.Matrix) error {
 		return err
 	}
 	start.Kafka = target.Release.String()
-	if start.Base = cmp.Or(start.Base, target.UpstreamImage()); start.Base == "" {
+	start.Base = cmp.Or(start.Base, target.UpstreamImage())
+	if start.Base == "" {
 		return errkind.Invalid.Errorf("upstream has no image of Kafka %s; pass one with --base", start.Kafka)
 	}
 
