@@ -97,7 +97,7 @@ func TestImportChangesTheFileThatTheCodeComesFrom(t *testing.T) {
 	}
 }
 
-// An import would overwrite the full profile's code with that of the default one.
+// An import would overwrite the full profile's code with the default profile's.
 func TestMinimalTreeIsNotImported(t *testing.T) {
 	data := farmInFull(t)
 	plan := planMinimalFarm(t, data)

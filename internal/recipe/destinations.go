@@ -22,7 +22,7 @@ func (i Image) name(version string) string {
 	return "localhost/kafka-observer:" + version
 }
 
-// SetPush replaces the tags with those of the flag --push.
+// SetPush replaces the recipe's tags with the values of --push.
 func (i *Image) SetPush(tags []string) error {
 	for _, tag := range tags {
 		if err := i.Registry().CheckDestination(tag); err != nil {

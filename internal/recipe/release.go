@@ -80,7 +80,7 @@ type Result struct {
 	Tarball    Output              `json:"tarball,omitzero"`
 	Lock       Output              `json:"lock"`
 	Signed     bool                `json:"signed"`
-	// Tags has an entry for each name under which the image is pushed. Image is the first.
+	// Tags lists the names under which the image is pushed. Image repeats the first entry.
 	Tags []Output `json:"tags,omitempty"`
 	// Lost lists the hunks that the preceding supported version gets, but this untested version does not.
 	Lost anchor.LostHunks `json:"lostHunks,omitempty"`

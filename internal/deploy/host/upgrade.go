@@ -69,7 +69,7 @@ func (op *operation) upgrade(b *bundle.Bundle, set *installSet, installed *insta
 	return jars, op.settle()
 }
 
-// describeUpgrade returns the jars of both bundles. planned compares those of the new one with the stock jars.
+// describeUpgrade returns the jars of both bundles. planned compares the new jars with the stock jars.
 func (op *operation) describeUpgrade(planned []Jar, installed *installation) (jars []Jar, err error) {
 	installs, restores := "installed", "put back"
 	if op.DryRun {

@@ -44,7 +44,7 @@ func (l Layer) has(h Hook) bool {
 	return h.isFull == (l.file == FullSeriesFile) && (slices.Contains(l.Hooks, h.ID) || slices.Contains(l.Classes, h.ID))
 }
 
-// readLayers returns the layers of the default profile, and then those of the full one. A missing file has none.
+// readLayers returns the default profile's layers, followed by the full profile's. It skips a missing file.
 func readLayers(fsys fs.FS) (layers []Layer, err error) {
 	for _, file := range []string{SeriesFile, FullSeriesFile} {
 		text, err := fs.ReadFile(fsys, file)

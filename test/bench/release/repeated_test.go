@@ -29,12 +29,13 @@ func reportRepeated(b *testing.B, args ...string) {
 	b.ReportMetric(repeated/first, "repeated/first")
 }
 
-// BenchmarkRepeatedApply has a target of 0.1.
+// BenchmarkRepeatedApply measures a second apply, which should take a tenth of the first one's time.
 func BenchmarkRepeatedApply(b *testing.B) {
 	reportRepeated(b, "apply", framework.Version, "--source", "maven", "--out", b.TempDir())
 }
 
-// BenchmarkRepeatedPush has a target of 0.25. The base has the published jars, and 150 MB in the place of a JRE.
+// BenchmarkRepeatedPush measures a second push, which should take a quarter of the first one's time. The base contains
+// the published jars, and 150 MB of filler instead of a JRE.
 func BenchmarkRepeatedPush(b *testing.B) {
 	stock := registrytest.Image(b, registrytest.StockFiles(b, framework.Stock(b, framework.Version).Stock))
 	base := registrytest.Start(b) + "/base:1"
