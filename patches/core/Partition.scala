@@ -129,24 +129,32 @@ def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWa
 // endregion
 
 // region tombstones: an observer copies a compacted log again if deleted keys could otherwise return
-private val observerTombstones = new ObserverTombstones
+private class TombstonesView extends ObserverTombstones.Log {
+  override def dir: java.io.File = localLogOrException.dir
+  override def deleteRetentionMs: Long = localLogOrException.config.deleteRetentionMs
+  override def endOffset: Long = localLogOrException.logEndOffset
+  override def lastStableOffset: Long = localLogOrException.lastStableOffset
+}
+
+private val observerTombstones = new ObserverTombstones(new TombstonesView)
 
 def tracksTombstones: Boolean = log.exists(_.config.compact) && isObserver(localBrokerId)
 
 def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long, ageMs: Long): Boolean = {
-  val log = localLogOrException
-  val mayHaveMissed = tracksTombstones && observerTombstones.mayHaveMissed(
-    log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds(), ageMs)
+  val mayHaveMissed =
+    tracksTombstones && observerTombstones.mayHaveMissed(fetchOffset, records, highWatermark, time.milliseconds(), ageMs)
   if (mayHaveMissed) {
     warn("This observer was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
     startOver(fetchOffset, ObserverOldCopy.Check.UNDELETED_KEYS)
-    observerTombstones.onEmptied(log.dir)
+    observerTombstones.onEmptied()
   }
   mayHaveMissed
 }
 
 def renewCaughtUp(answeredMs: Long, hasNoLag: Boolean): Unit =
-  log.foreach(log => observerTombstones.renew(log.dir, log.config.deleteRetentionMs, answeredMs, hasNoLag))
+  try observerTombstones.renew(answeredMs, hasNoLag) catch {
+    case _: NotLeaderOrFollowerException => // the replica has just been removed
+  }
 
 // endregion
 

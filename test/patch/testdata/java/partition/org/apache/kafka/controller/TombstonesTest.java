@@ -12,6 +12,8 @@ import java.util.Map;
 
 import org.apache.kafka.common.compress.Compression;
 import org.apache.kafka.common.message.FetchResponseData;
+import org.apache.kafka.common.record.ControlRecordType;
+import org.apache.kafka.common.record.EndTransactionMarker;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.storage.internals.log.Cleaner;
@@ -22,6 +24,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -31,6 +34,7 @@ import static org.mockito.Mockito.mock;
 /** An observer of a compacted topic, whose log ends at offset 11. */
 public class TombstonesTest extends PartitionFixture {
     private static final long RETENTION_MS = 60_000;
+    private static final SimpleRecord RECORD = new SimpleRecord(new byte[1], new byte[1]);
 
     @BeforeEach
     public void observeCompactedTopic() {
@@ -44,7 +48,10 @@ public class TombstonesTest extends PartitionFixture {
     }
 
     private void receiveInEpoch(int epoch, long offset, long highWatermark) {
-        var records = MemoryRecords.withRecords(offset, Compression.NONE, epoch, new SimpleRecord(new byte[1], new byte[1]));
+        append(epoch, MemoryRecords.withRecords(offset, Compression.NONE, epoch, RECORD), highWatermark);
+    }
+
+    private void append(int epoch, MemoryRecords records, long highWatermark) {
         var data = new FetchResponseData.PartitionData().setRecords(records).setHighWatermark(highWatermark);
         fetcher().processPartitionData(topicPartition(), logEnd(), epoch, data.setLogStartOffset(0));
     }
@@ -186,6 +193,39 @@ public class TombstonesTest extends PartitionFixture {
         partition().renewCaughtUp(time().milliseconds(), false); // it is throttled
         receive(RETENTION_MS, 30, 100);
         assertEquals(31, logEnd());
+    }
+
+    private void begin(long producer) {
+        append(4, MemoryRecords.withTransactionalRecords(logEnd(), Compression.NONE, producer, (short) 0, 0, 4, RECORD), 100);
+    }
+
+    private void abort(long producer) {
+        var marker = new EndTransactionMarker(ControlRecordType.ABORT, 0);
+        append(4, MemoryRecords.withEndTransactionMarker(logEnd(), 0, 4, producer, (short) 0, marker), 100);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    public void aFirstCopyStartsOverIfTheMarkerOfAnOpenTransactionMayHaveExpired(boolean restarts) {
+        begin(1);
+        receive(RETENTION_MS / 2, 20, 100);
+        if (restarts) restart(4);
+        time().sleep(RETENTION_MS / 2);
+        partition().renewCaughtUp(time().milliseconds(), false);
+        receive(1, 30, 100);
+        assertEquals(0, logEnd());
+    }
+
+    @Test
+    public void aFirstCopyGoesOnWhileItsTransactionsOverlapButEnd() {
+        begin(1);
+        for (int producer = 2; producer < 12; producer++) {
+            begin(producer);
+            abort(producer - 1);
+            long offset = logEnd() + 1;
+            receive(RETENTION_MS / 4, offset, 100);
+            assertEquals(offset + 1, logEnd());
+        }
     }
 
     @Test
