@@ -137,6 +137,8 @@ const (
 	UndoesElection Effect = "undoes-election"
 	// RecoversByHand means that the operator chooses between the log of a stopped replica and the leader's.
 	RecoversByHand Effect = "recovers-by-hand"
+	// ComparesOldCopy means that the operator checks whether a directory that was set aside is still needed.
+	ComparesOldCopy Effect = "compares-old-copy"
 	// ElectsKeptLog means that a replica which has kept lost records becomes the leader.
 	ElectsKeptLog Effect = "elects-kept-log"
 	// GivesUpLostRecords means that the stopped replicas delete the records that their leaders lack.

@@ -296,6 +296,7 @@ var effectTexts = map[Effect]string{
 	KeepsRole:              "makes its replacement an observer too; then run status again",
 	UndoesElection:         "restores the settings from before the election",
 	RecoversByHand:         "follow 'A leader has lost records' there, to restore them or to accept the loss",
+	ComparesOldCopy:        "follow 'A replica keeps an old copy' there, before you delete the directory",
 	ElectsKeptLog:          "elects the replicas that have the lost records; discards what was written since the loss",
 	GivesUpLostRecords:     "deletes the lost records for good, so that the stopped replicas follow their leaders",
 	ResumesReplicas:        "lets the stopped replicas follow their leaders, which have their records again",

@@ -45,7 +45,7 @@ func checkOldCopyKept(f *facts) *Finding {
 	finding.Summary = subject("broker", finding.Nodes, "keeps", "keep") + " records that a leader may lack"
 	return finding.explain("The leader of %s may lack records that were set aside, because a replica was removed or "+
 		"copied its log again. They are in %s.", textutil.JoinFirst(finding.Partitions), copies).
-		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
+		advise(advice.HelpRunbook, advice.Targets{}, advice.Forecast{Effect: advice.ComparesOldCopy})
 }
 
 // checkOldKeysKept finds the keys that have disappeared from a compacted log while an observer was away.
@@ -60,7 +60,7 @@ func checkOldKeysKept(f *facts) *Finding {
 	return finding.explain("Keys have disappeared from %s while an observer was away for longer than "+
 		"delete.retention.ms. Either applications have deleted them, or a leader has lost them. They are in %s.",
 		textutil.JoinFirst(finding.Partitions), copies).
-		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
+		advise(advice.HelpRunbook, advice.Targets{}, advice.Forecast{Effect: advice.ComparesOldCopy})
 }
 
 // findOldCopies returns the brokers and partitions that have a directory, and a list of the directories for people.
