@@ -9,3 +9,9 @@ anchors:
 - hunk: epoch-starts
   at: "if (batch.hasProducerId() && isBatchLastRecordOfProducer)"
   replace: "batch.hasProducerId() && isBatchLastRecordOfProducer"
+- hunk: abort-markers/declare
+  before: "private void restoreBuffers("
+  older: [{releases: "<4.3", from: record.internal., to: record.}]
+- hunk: abort-markers
+  at: "boolean canDiscardBatch ="
+  replace: "shouldDiscardBatch(batch, transactionMetadata)"

@@ -10,3 +10,9 @@ anchors:
 - hunk: epoch-starts
   at: "if (batch.hasProducerId && isBatchLastRecordOfProducer)"
   replace: "batch.hasProducerId && isBatchLastRecordOfProducer"
+- hunk: abort-markers/declare
+  before: "private def restoreBuffers("
+  older: [{releases: "<3.8", from: private def restore, to: def restore}]
+- hunk: abort-markers
+  at: "val canDiscardBatch ="
+  replace: "shouldDiscardBatch(batch, transactionMetadata)"

@@ -110,6 +110,9 @@ anchors:
   older:
   - {releases: "<4", from: Option(log.leaderEpochCache), to: log.leaderEpochCache}
   - {releases: "<4.1", from: forEach, to: foreach}
+- hunk: empty-tail
+  after: "updateHighWatermark(log)"
+  older: [{releases: "<4.1", from: .asScala.filter, to: .filter}]
 - hunk: restore-epochs
   after: "updateHighWatermark(log)"
 - hunk: write-gate/declare

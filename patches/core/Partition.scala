@@ -129,32 +129,24 @@ def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWa
 // endregion
 
 // region tombstones: an observer copies a compacted log again if deleted keys could otherwise return
-private class TombstonesView extends ObserverTombstones.Log {
-  override def dir: java.io.File = localLogOrException.dir
-  override def deleteRetentionMs: Long = localLogOrException.config.deleteRetentionMs
-  override def endOffset: Long = localLogOrException.logEndOffset
-  override def lastStableOffset: Long = localLogOrException.lastStableOffset
-}
-
-private val observerTombstones = new ObserverTombstones(new TombstonesView)
+private val observerTombstones = new ObserverTombstones
 
 def tracksTombstones: Boolean = log.exists(_.config.compact) && isObserver(localBrokerId)
 
 def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long, ageMs: Long): Boolean = {
-  val mayHaveMissed =
-    tracksTombstones && observerTombstones.mayHaveMissed(fetchOffset, records, highWatermark, time.milliseconds(), ageMs)
+  val log = localLogOrException
+  val mayHaveMissed = tracksTombstones && observerTombstones.mayHaveMissed(
+    log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds(), ageMs)
   if (mayHaveMissed) {
     warn("This observer was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
     startOver(fetchOffset, ObserverOldCopy.Check.UNDELETED_KEYS)
-    observerTombstones.onEmptied()
+    observerTombstones.onEmptied(log.dir)
   }
   mayHaveMissed
 }
 
 def renewCaughtUp(answeredMs: Long, hasNoLag: Boolean): Unit =
-  try observerTombstones.renew(answeredMs, hasNoLag) catch {
-    case _: NotLeaderOrFollowerException => // the replica has just been removed
-  }
+  log.foreach(log => observerTombstones.renew(log.dir, log.config.deleteRetentionMs, answeredMs, hasNoLag))
 
 // endregion
 
@@ -336,6 +328,14 @@ def unfinishedUntil: Option[Long] =
 
 // region succession/leader: a replica that is elected has the valid log
 truncationGuard.onElected()
+// endregion
+
+// region empty-tail: a segment's name outlasts a power loss, and would hide that the records before it are gone
+if (hasObserverList && !isFutureReplica && log.activeSegment.size == 0 && log.recoveryPoint < log.logEndOffset) {
+  val flushed = log.recoveryPoint.max(log.localLogStartOffset()).max(log.logStartOffset).min(log.logEndOffset)
+  val end = log.logSegments(flushed, log.logEndOffset).asScala.filter(_.size > 0).foldLeft(flushed)(_ max _.readNextOffset)
+  if (end < log.logEndOffset) truncateTo(end, isFuture = false)
+}
 // endregion
 
 // region restore-epochs/declare: a crash can undo DeleteRecords, so that records reappear without their leader epochs

@@ -37,29 +37,38 @@ final class ObserverKeys {
     /** Whether the log in "now", up to its high watermark, lacks a record that "before" has in [from, until). */
     static boolean areMissing(File before, long from, long until, File now, long highWatermark) throws IOException {
         Map<Long, Version> lacking = new HashMap<>();
-        BiConsumer<Long, Version> found = (key, version) -> remove(lacking, key, version);
+        // The records of transactions that are open at "until" must be found too, but replace no committed one.
+        Map<Long, Version> open = new HashMap<>();
+        BiConsumer<Long, Version> found = (key, version) -> {
+            remove(lacking, key, version);
+            remove(open, key, version);
+        };
         try (Reader old = new Reader(before, from, until); Reader present = new Reader(now, from, highWatermark)) {
             for (long offset = old.nextOffset(); offset < until; offset = old.nextOffset()) {
                 present.readBelow(Math.min(offset, highWatermark), found);
                 old.readBelow(offset + 1, lacking::put);
                 if (lacking.size() > MAX_KEYS) return true;
             }
-            // A transaction that is open here counts as committed, unless the old log has its abort.
             present.readBelow(Math.min(until, highWatermark), found);
-            Map<Long, Version> open = new HashMap<>();
-            old.readBelow(Long.MAX_VALUE, open::put);
-            old.readOpen((key, version) -> open.merge(key, version, (a, b) -> a.offset > b.offset ? a : b));
-            present.readOpen((key, version) -> remove(open, key, version));
-            lacking.putAll(open);
+            old.readOpen((key, version) -> open.merge(key, version, ObserverKeys::mostNeeded));
+            present.readOpen((key, version) -> open.computeIfPresent(key, (k, own) -> own.offset == version.offset ? null : own));
             present.readBelow(highWatermark, found);
         }
-        if (lacking.isEmpty() || hasValues(lacking)) return !lacking.isEmpty();
+        if (hasValues(lacking) || hasValues(open)) return true;
 
         // Only tombstones are left. They may expire, but only after the values that they have deleted.
+        lacking.putAll(open);
+        if (lacking.isEmpty()) return false;
         try (Reader present = new Reader(now, from, highWatermark)) {
             present.readBelow(highWatermark, lacking::replace);
         }
         return hasValues(lacking);
+    }
+
+    /** Chooses between the records of two open transactions, either of which may be the only one that commits. */
+    private static Version mostNeeded(Version a, Version b) {
+        if (a.hasValue != b.hasValue) return a.hasValue ? a : b;
+        return a.offset > b.offset ? a : b;
     }
 
     private static void remove(Map<Long, Version> keys, long key, Version successor) {

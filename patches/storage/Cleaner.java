@@ -19,3 +19,17 @@ lastLeaderEpoch = 0;
 // region epoch-starts: keep an empty batch where an epoch starts, or a copy of this log could not reveal a fork there
 startsLeaderEpoch(batch) || UPSTREAM
 // endregion
+
+// region abort-markers/declare: a replica that missed such a marker would take the producer's next commit for it
+private static boolean isRecentAbort(RecordBatch batch, long nowMs) {
+    if (!batch.isControlBatch() || nowMs - batch.maxTimestamp() > java.time.Duration.ofDays(365).toMillis()) return false;
+    java.util.Iterator<Record> markers = batch.iterator();
+    return markers.hasNext() && org.apache.kafka.common.record.internal.ControlRecordType.ABORT ==
+        org.apache.kafka.common.record.internal.ControlRecordType.parse(markers.next().key());
+}
+
+// endregion
+
+// region abort-markers: that replica would publish the aborted records, and compact committed ones away in their favor
+UPSTREAM && !isRecentAbort(batch, this.currentTime)
+// endregion

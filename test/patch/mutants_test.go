@@ -132,6 +132,12 @@ var mutants = map[build][]mutant{
 		{hook: "empty-log", test: "LostStartTest#anEmptyFollowerGoesBackToTheStart"},
 		{hook: "move-restart", test: "TruncationTest#aMoveStartsAgainAfterARestart"},
 		{hook: "epoch-starts", test: "TombstonesTest#theCleanerKeepsTheStartOfEachEpoch"},
+		{
+			hook: "abort-markers",
+			test: "TombstonesTest#theCleanerKeepsAnAbortMarkerForAYear(org.apache.kafka.common.record.ControlRecordType," +
+				"int,boolean)",
+		},
+		{hook: "empty-tail", test: "TombstonesTest#aLogEndsAtItsLastRecordUnlessTheGapAfterItWasFlushed(boolean,long)"},
 		{hook: "gaps", test: "TruncationTest#aCopyWithAGapIsUnfinished"},
 		{hook: "move-files", test: "TruncationTest#aRefusalMovesToAnotherDirectory"},
 		{

@@ -2,7 +2,10 @@ package minimal
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -14,14 +17,82 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// TestAReplicaMissesALoss has replicas of compacted topics that are offline while their leader loses records.
+// TestAReplicaMissesALoss has replicas that are offline while their leader loses records, or compacts its log.
 func TestAReplicaMissesALoss(t *testing.T) {
 	tier.Shard(t, "compaction")
 	inBothModes(t, func(t *testing.T, mode versions.Mode) {
-		c := newGuardedCluster(framework.StartMinimal(t, guardedSpec(mode)))
+		spec := guardedSpec(mode)
+		spec.Properties["transaction.state.log.num.partitions"] = "1"
+		spec.Properties["transaction.state.log.min.isr"] = "1"
+		c := newGuardedCluster(framework.StartMinimal(t, spec))
+		c.subtest("AnAbortIsNotMissed", returnAfterAnAbort)
+		c.subtest("EmptySegmentsDoNotHideTheLoss", returnToEmptySegments)
 		c.subtest("CompactionDoesNotHideTheFork", returnToAHiddenFork)
 		c.subtest("AnUnfinishedCopyStartsOver", returnWithAnUnfinishedCopy)
 	})
+}
+
+// returnAfterAnAbort stops a full replica and the observer while a transaction overwrites a key. They return when the
+// transaction was aborted, its producer has committed another one, and tombstones of the same age have expired.
+func returnAfterAnAbort(c guardedCluster) {
+	const topic = "aborted-while-away"
+	c.Create(topic, []int32{1, 2, 4}, eagerCompaction(tombstonesLast(shortRetention))...)
+	plain := c.Client(kgo.DisableIdempotentWrite())
+	producer := c.Client(kgo.TransactionalID(topic), kgo.TransactionTimeout(10*time.Minute))
+	require.NoError(c, c.Produce(plain, topic, "key", 1))
+	require.NoError(c, producer.BeginTransaction())
+	require.NoError(c, c.Produce(producer, topic, "key", 1))
+	c.AwaitCommitted(2, topic, 2)
+	c.AwaitCommitted(4, topic, 2)
+	c.Stop(2, 4)
+
+	require.NoError(c, producer.EndTransaction(c.Context(), kgo.TryAbort))
+	require.NoError(c, producer.BeginTransaction())
+	require.NoError(c, c.Produce(producer, topic, "other", 1))
+	require.NoError(c, producer.EndTransaction(c.Context(), kgo.TryCommit))
+	for range 2 { // the marker would outlast the first tombstone
+		tombstone := &kgo.Record{Topic: topic, Key: []byte("deleted")}
+		require.NoError(c, plain.ProduceSync(c.Context(), tombstone).FirstErr())
+		c.Await("the tombstone has expired", func(t *assert.CollectT) {
+			require.NoError(t, c.Produce(plain, topic, "filler", segmentFiller))
+			require.Empty(t, c.keys(t, 1, topic, "deleted"))
+		})
+	}
+
+	c.Restart(2, 4)
+	for _, broker := range []int32{2, 4} {
+		c.Await("the replica has cleaned its log", func(t *assert.CollectT) {
+			require.NoError(t, c.Produce(plain, topic, "filler", segmentFiller))
+			require.Len(t, c.keys(t, broker, topic, "other"), 1)
+			require.Len(t, c.keys(t, broker, topic, "key"), 1)
+		})
+		assert.Contains(c, c.log(c, broker, topic), int64(0), "broker %d has the committed value", broker)
+	}
+	c.Delete(topic)
+}
+
+// returnToEmptySegments lets the leader lose power right after it has begun a segment at the end of the observer's log.
+func returnToEmptySegments(c guardedCluster) {
+	const topic = "emptied-while-away"
+	c.Create(topic, []int32{1, 4}, "segment.bytes=1048576", "min.insync.replicas=1")
+	c.writeSegments(topic, 2)
+	c.AwaitCommitted(4, topic, 2)
+	acknowledged := c.log(c, 4, topic)
+	c.Stop(4)
+	c.writeSegments(topic, 1)
+	c.Kill(1)
+	for _, unflushed := range c.Segments(c, 1, topic)[1:] {
+		require.NoError(c, os.Truncate(unflushed, 0))
+	}
+	checkpoint := filepath.Join(filepath.Dir(c.ReplicaDir(c, 1, topic)), "recovery-point-offset-checkpoint")
+	require.NoError(c, os.WriteFile(checkpoint, []byte("0\n1\n"+topic+" 0 1\n"), 0o644))
+
+	c.Converge()
+	c.Restart(1)
+	c.AwaitLeader(topic, 1)
+	c.Restart(4)
+	c.requireKept(topic, acknowledged, 1, 4)
+	c.Delete(topic)
 }
 
 // returnToAHiddenFork lets the observer return to a leader that has copied the log after compaction had removed the

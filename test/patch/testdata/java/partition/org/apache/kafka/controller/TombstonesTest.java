@@ -6,6 +6,7 @@
  */
 package org.apache.kafka.controller;
 
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -17,6 +18,7 @@ import org.apache.kafka.common.record.EndTransactionMarker;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.storage.internals.log.Cleaner;
+import org.apache.kafka.storage.internals.log.LocalLog;
 import org.apache.kafka.storage.internals.log.LogToClean;
 import org.apache.kafka.storage.internals.log.SkimpyOffsetMap;
 
@@ -24,7 +26,6 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-import org.junit.jupiter.params.provider.ValueSource;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -56,14 +57,57 @@ public class TombstonesTest extends PartitionFixture {
         fetcher().processPartitionData(topicPartition(), logEnd(), epoch, data.setLogStartOffset(0));
     }
 
+    private void clean() throws Exception {
+        var log = partition().localLogOrException();
+        var cleaner = new Cleaner(0, new SkimpyOffsetMap(1 << 16), 1 << 16, 1 << 16, 0.9, mock(), time(), partition -> { });
+        cleaner.clean(new LogToClean(log, 0, log.logEndOffset(), false));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"ABORT, 364, true", "ABORT, 366, false", "COMMIT, 0, false"})
+    public void theCleanerKeepsAnAbortMarkerForAYear(ControlRecordType type, int days, boolean stays) throws Exception {
+        var log = partition().localLogOrException();
+        append(4, MemoryRecords.withTransactionalRecords(11, Compression.NONE, 7, (short) 0, 0, 3, RECORD), 12);
+        var marker = new EndTransactionMarker(type, 0);
+        long writtenMs = time().milliseconds() - Duration.ofDays(days).toMillis();
+        append(4, MemoryRecords.withEndTransactionMarker(12, writtenMs, 3, 7, (short) 0, marker), 13);
+        append(4, MemoryRecords.withIdempotentRecords(13, Compression.NONE, 7, (short) 1, 0, 3, RECORD), 14);
+        log.roll();
+        for (int pass = 0; pass < 4; pass++) {
+            clean();
+            time().sleep(RETENTION_MS + 1);
+        }
+
+        List<Long> offsets = new ArrayList<>();
+        log.logSegments().forEach(segment -> segment.log().records().forEach(record -> offsets.add(record.offset())));
+        assertEquals(stays ? List.of(12L, 13L) : List.of(13L), offsets);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"false, 11", "true, 12"})
+    public void aLogEndsAtItsLastRecordUnlessTheGapAfterItWasFlushed(boolean isFlushed, long end) throws Exception {
+        var log = partition().localLogOrException();
+        log.roll();
+        receive(0, 11, 12);
+        var lost = log.activeSegment();
+        log.roll();
+        lost.truncateTo(11);
+        var field = log.getClass().getDeclaredField("localLog");
+        field.setAccessible(true);
+        ((LocalLog) field.get(log)).updateRecoveryPoint(isFlushed ? 12 : 5);
+
+        restart(4);
+        assertEquals(end, logEnd());
+    }
+
     @Test
     public void theCleanerKeepsTheStartOfEachEpoch() throws Exception {
         var log = partition().localLogOrException();
         for (int offset = 11; offset < 17; offset++) receiveInEpoch(offset < 14 ? 3 : 4, offset, offset + 1);
         log.roll();
 
-        var cleaner = new Cleaner(0, new SkimpyOffsetMap(1 << 16), 1 << 16, 1 << 16, 0.9, mock(), time(), partition -> { });
-        for (int pass = 0; pass < 2; pass++) cleaner.clean(new LogToClean(log, 0, 17, false));
+        clean();
+        clean();
 
         List<String> batches = new ArrayList<>();
         log.logSegments().forEach(segment -> segment.log().batches().forEach(batch ->
@@ -193,39 +237,6 @@ public class TombstonesTest extends PartitionFixture {
         partition().renewCaughtUp(time().milliseconds(), false); // it is throttled
         receive(RETENTION_MS, 30, 100);
         assertEquals(31, logEnd());
-    }
-
-    private void begin(long producer) {
-        append(4, MemoryRecords.withTransactionalRecords(logEnd(), Compression.NONE, producer, (short) 0, 0, 4, RECORD), 100);
-    }
-
-    private void abort(long producer) {
-        var marker = new EndTransactionMarker(ControlRecordType.ABORT, 0);
-        append(4, MemoryRecords.withEndTransactionMarker(logEnd(), 0, 4, producer, (short) 0, marker), 100);
-    }
-
-    @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    public void aFirstCopyStartsOverIfTheMarkerOfAnOpenTransactionMayHaveExpired(boolean restarts) {
-        begin(1);
-        receive(RETENTION_MS / 2, 20, 100);
-        if (restarts) restart(4);
-        time().sleep(RETENTION_MS / 2);
-        partition().renewCaughtUp(time().milliseconds(), false);
-        receive(1, 30, 100);
-        assertEquals(0, logEnd());
-    }
-
-    @Test
-    public void aFirstCopyGoesOnWhileItsTransactionsOverlapButEnd() {
-        begin(1);
-        for (int producer = 2; producer < 12; producer++) {
-            begin(producer);
-            abort(producer - 1);
-            long offset = logEnd() + 1;
-            receive(RETENTION_MS / 4, offset, 100);
-            assertEquals(offset + 1, logEnd());
-        }
     }
 
     @Test

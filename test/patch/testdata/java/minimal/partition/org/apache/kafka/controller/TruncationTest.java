@@ -591,6 +591,9 @@ public class TruncationTest extends PartitionFixture {
         a(,     11, a(,   false
         a(,     30, a,    false
         a( a(,  11, a(,   true
+        a -a(,  30, b,    true
+        a -a(,  30, -a,   false
+        a( -a,  30, b,    false
         """)
     public void theOldCopyStaysIfTheNewLogLacksAKey(String before, long offset, String now, boolean stays) throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
