@@ -14,9 +14,12 @@ import java.io.IOException;
 import java.util.Arrays;
 import java.util.Collections;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.Iterator;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 
 /** Tells a loss from compaction, which removes a record only in favor of a later, committed one with the same key. */
 final class ObserverKeys {
@@ -36,10 +39,22 @@ final class ObserverKeys {
 
     /** Whether the log in "now", up to its high watermark, lacks a record that "before" has in [from, until). */
     static boolean areMissing(File before, long from, long until, File now, long highWatermark) throws IOException {
+        // A leader that has lost an abort marker commits those records with the producer's next transaction.
+        Set<Long> aborted = new HashSet<>();
+        try (Reader old = new Reader(before, from, until)) {
+            old.onAborted = version -> aborted.add(version.offset);
+            for (long offset = old.nextOffset(); offset < Long.MAX_VALUE; offset = old.nextOffset()) {
+                old.readBelow(offset + 1, (key, version) -> { });
+                if (aborted.size() > MAX_KEYS) return true;
+            }
+        }
+
+        Set<Long> disputed = new HashSet<>();
         Map<Long, Version> lacking = new HashMap<>();
         // The records of transactions that are open at "until" must be found too, but replace no committed one.
         Map<Long, Version> open = new HashMap<>();
         BiConsumer<Long, Version> found = (key, version) -> {
+            if (aborted.contains(version.offset)) disputed.add(key);
             remove(lacking, key, version);
             remove(open, key, version);
         };
@@ -50,11 +65,13 @@ final class ObserverKeys {
                 if (lacking.size() > MAX_KEYS) return true;
             }
             present.readBelow(Math.min(until, highWatermark), found);
-            old.readOpen((key, version) -> open.merge(key, version, ObserverKeys::mostNeeded));
+            old.readOpen((key, version) -> {
+                if (!aborted.contains(version.offset)) open.merge(key, version, ObserverKeys::mostNeeded);
+            });
             present.readOpen((key, version) -> open.computeIfPresent(key, (k, own) -> own.offset == version.offset ? null : own));
             present.readBelow(highWatermark, found);
         }
-        if (hasValues(lacking) || hasValues(open)) return true;
+        if (!disputed.isEmpty() || hasValues(lacking) || hasValues(open)) return true;
 
         // Only tombstones are left. They may expire, but only after the values that they have deleted.
         lacking.putAll(open);
@@ -91,6 +108,7 @@ final class ObserverKeys {
         private Iterator<? extends RecordBatch> batches = Collections.emptyIterator();
         private RecordBatch next;
         private final Map<Long, Map<Long, Version>> transactions = new HashMap<>();
+        Consumer<Version> onAborted = version -> { };
 
         Reader(File dir, long from, long until) throws IOException {
             this.from = from;
@@ -130,7 +148,9 @@ final class ObserverKeys {
                 for (Record record : next) {
                     if (next.isControlBatch()) {
                         Map<Long, Version> keys = transactions.remove(next.producerId());
-                        if (keys != null && ControlRecordType.parse(record.key()) == ControlRecordType.COMMIT) keys.forEach(commit);
+                        if (keys == null) continue;
+                        if (ControlRecordType.parse(record.key()) == ControlRecordType.COMMIT) keys.forEach(commit);
+                        else keys.values().forEach(onAborted);
                     } else if (record.hasKey() && from <= record.offset() && record.offset() < until) {
                         byte[] bytes = Utils.toArray(record.key());
                         long key = (long) Utils.murmur2(bytes) << 32 ^ Arrays.hashCode(bytes);

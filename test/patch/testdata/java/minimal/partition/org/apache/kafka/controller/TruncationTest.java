@@ -586,6 +586,10 @@ public class TruncationTest extends PartitionFixture {
         # a transaction's record does not replace a later one, although its marker comes after that
         a( a ), 11, a( b ), true
         a( a ), 12, a,    false
+        # the leader has lost an abort marker, and has committed the record
+        a a?,   12, a!,   true
+        a a?,   11, a a!, true
+        a a?,   11, a a?, false
         # the old log ends inside a transaction
         a(,     30, b,    true
         a(,     11, a(,   false
