@@ -38,6 +38,7 @@ jobs:
           - test-promotion
           - test-refusal
           - test-compaction
+          - test-absence
           - test-stopped
           - test-false-stops
           - test-scenarios

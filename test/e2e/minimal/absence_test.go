@@ -34,7 +34,7 @@ func tombstonesLast(d time.Duration) string {
 // TestCompactionWhileTheObserverIsAway loses no record. The observer must never stop, and must copy a log again only if
 // it may have missed tombstones.
 func TestCompactionWhileTheObserverIsAway(t *testing.T) {
-	tier.Shard(t, "compaction")
+	tier.Shard(t, "absence")
 	inBothProfiles(t, func(_ *testing.T, mode versions.Mode, start starter) {
 		const (
 			deleted = "with-deleted-keys"

@@ -19,7 +19,7 @@ import (
 
 // TestAReplicaMissesALoss has replicas that are offline while their leader loses records, or compacts its log.
 func TestAReplicaMissesALoss(t *testing.T) {
-	tier.Shard(t, "compaction")
+	tier.Shard(t, "absence")
 	inBothModes(t, func(t *testing.T, mode versions.Mode) {
 		spec := guardedSpec(mode)
 		spec.Properties["transaction.state.log.num.partitions"] = "1"
