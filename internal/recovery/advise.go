@@ -8,8 +8,9 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/recovery/rescue"
+	"observer-patch/internal/recovery/state"
 )
 
 // This file chooses the next steps that a failover or a salvage recommends to the operator. A parameter named open
@@ -18,7 +19,9 @@ import (
 
 // Advise recommends alternative procedures.
 func (r *Run) Advise(alternatives ...advice.Procedure) {
-	r.Operator.Notify(Advised{Alternatives: triage.Complete(r.Snapshot, alternatives)})
+	stored, _ := state.Load(r.Snapshot) // 'status' reports a damaged note
+	history := rescue.HistoryOf(r.Snapshot, stored)
+	r.Operator.Notify(Advised{Alternatives: triage.Complete(r.Snapshot, history, alternatives)})
 }
 
 // AdviseToContinue recommends steps. A write-off among them becomes an alternative to the others.
@@ -54,7 +57,7 @@ func (r *Run) NextSteps(open *state.Outstanding, needed ...int32) []advice.Step 
 	}
 
 	diverged, _ := triage.DivergedReplicas(r.Snapshot, nil)
-	if len(triage.SoleCopies(diverged, r.State)) > 0 { // salvage would refuse
+	if len(rescue.SoleCopies(diverged, r.State)) > 0 { // salvage would refuse
 		return append(steps, advice.Step{Kind: advice.Status})
 	}
 

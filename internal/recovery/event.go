@@ -7,8 +7,8 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/txn"
+	"observer-patch/internal/recovery/state"
 )
 
 // Event is a progress report that a failover or a salvage sends to [Operator.Notify]. This file defines the events

@@ -22,9 +22,11 @@ import (
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/recovery"
+	"observer-patch/internal/recovery/diagnosis"
 	"observer-patch/internal/recovery/export"
 	"observer-patch/internal/recovery/failover"
 	"observer-patch/internal/recovery/salvage"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/kafkatest"
@@ -203,10 +205,11 @@ func (c *sites) forbidChanges() {
 	})
 }
 
-func (c *sites) status() *status.Report {
+func (c *sites) status() diagnosis.Report {
 	s, err := kafka.NewClient(c.Cluster).InspectHealth(c.t.Context())
 	require.NoError(c.t, err)
-	return status.NewReport(s, status.Options{})
+	report := status.NewReport(s, status.Options{Extend: diagnosis.Extend})
+	return diagnosis.Report{Report: *report, Recovery: report.Recovery.(*state.Outstanding)}
 }
 
 // settings returns the cluster defaults, without the state that the tool stores there.

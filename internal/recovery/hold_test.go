@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/failover"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )
@@ -406,7 +406,7 @@ func every(interval time.Duration, do func()) (stop func()) {
 }
 
 // outlastHold advances the fake clock.
-func (c *sites) outlastHold() { time.Sleep(kafka.HoldDuration + time.Second) }
+func (c *sites) outlastHold() { time.Sleep(state.HoldDuration + time.Second) }
 
 func (c *sites) shows(id string) bool {
 	return slices.ContainsFunc(c.status().Findings, func(f status.Finding) bool { return string(f.ID) == id })

@@ -10,12 +10,12 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/export"
 	"observer-patch/internal/recovery/failover"
 	"observer-patch/internal/recovery/salvage"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"
 )

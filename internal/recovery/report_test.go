@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/recovery/export"
 	"observer-patch/internal/recovery/salvage"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/segment"

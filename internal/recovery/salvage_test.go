@@ -16,12 +16,11 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/status"
-	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/roles"
 	"observer-patch/internal/recovery/salvage"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/test/fakekafka"
@@ -237,8 +236,8 @@ func TestALongOutageRevivesNoDeletedKey(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		c.Start(east...)
 
-		rows := &operate.SwitchoverRequest{Racks: []string{"east"}, Topics: []string{"rows"}}
-		_, err := triage.PlanSwitchover(c.snapshot(), rows)
+		rows := &roles.SwitchoverRequest{Racks: []string{"east"}, Topics: []string{"rows"}}
+		_, err := roles.PlanRequest(c.snapshot(), rows)
 		assert.Equal(c.t, errkind.Refused, errkind.Of(err), "rows has lost nothing, but east may have missed tombstones")
 
 		fewest := 4
@@ -247,7 +246,7 @@ func TestALongOutageRevivesNoDeletedKey(t *testing.T) {
 		c.AfterChange(nil)
 		assert.Equal(c.t, 3, fewest, "one replica at a time")
 
-		_, err = triage.PlanSwitchover(c.snapshot(), rows)
+		_, err = roles.PlanRequest(c.snapshot(), rows)
 		require.NoError(c.t, err)
 	})
 }

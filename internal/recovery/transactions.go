@@ -7,8 +7,8 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/txn"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 )
 

@@ -57,7 +57,7 @@ var formats = map[string]string{
 	"note-report":     "store: store.Findings",
 	"note-layout":     "layout: layout.Layout",
 	"note-recovery":   "state: state.boundState",
-	"note-switchover": "operate: operate.SwitchoverRequest",
+	"note-switchover": "roles: roles.SwitchoverRequest",
 	"note-election":   "operate: operate.Election",
 	"note-promotions": "operate: operate.Promotions",
 	"note-failback":   "operate: operate.Failback",

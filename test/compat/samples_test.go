@@ -15,9 +15,9 @@ import (
 	"observer-patch/internal/cluster/contexts"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/jvm/classfile"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/state"
 )
 
 // samples is the directory of stored state. It covers what the field lists cannot: config keys, file names, compression

@@ -72,7 +72,7 @@ func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection
 		return err
 	}
 	defer client.Close()
-	if len(s.MinimalBrokers()) == 0 && len(s.FullPatchBrokers()) > 0 {
+	if s.Features().Recovery && len(s.FullPatchBrokers()) > 0 {
 		return advice.Refusef("the full profile saves lost records before it deletes them; use %s",
 			advice.Step{Kind: advice.Salvage})
 	}

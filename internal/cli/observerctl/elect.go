@@ -14,7 +14,6 @@ import (
 
 	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/observerctl/cmdutil"
-	"observer-patch/internal/cli/observerctl/recoverycmd"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/kafka"
@@ -39,9 +38,12 @@ type ElectOutcome struct {
 
 type electOptions struct {
 	cmdutil.Changer
-	fenced, restore, verbose bool
-	full                     *recoverycmd.Election
-	outcome                  ElectOutcome
+	cmdutil.ElectRequest
+	restore bool
+	// full may be nil. ranFull is set once it has run.
+	full    cmdutil.Election
+	ranFull bool
+	outcome ElectOutcome
 }
 
 // NewElect returns the elect command.
@@ -78,14 +80,15 @@ Kafka 3.8, CLUSTER_ACTION.`,
   observerctl elect orders:0 payments --fenced
   observerctl elect --restore`,
 		Args: func(_ *cobra.Command, args []string) error {
-			if o.restore && (len(args) > 0 || o.fenced) {
+			if o.restore && (len(args) > 0 || o.Fenced) {
 				return errors.New("--restore undoes all changes, and cannot be combined with topics or --fenced")
 			}
 			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			o.outcome.Outcome, err = o.Perform(env, func(env *cmdutil.Env) error { return o.run(cmd.Context(), env, args) })
-			if o.full.HasRun() {
+			o.Selection = args
+			o.outcome.Outcome, err = o.Perform(env, func(env *cmdutil.Env) error { return o.run(cmd.Context(), env) })
+			if o.ranFull {
 				return cmp.Or(err, o.full.Print(env, o.outcome.Outcome))
 			}
 			_, encodeErr := o.Format.EncodeJSON(env.Out, o.outcome)
@@ -96,14 +99,17 @@ Kafka 3.8, CLUSTER_ACTION.`,
 	o.ShortTimeouts = true
 	o.AddFlags(cmd)
 	f := cmd.Flags()
-	f.BoolVar(&o.fenced, "fenced", false, cmdutil.FencedUsage)
+	f.BoolVar(&o.Fenced, "fenced", false, cmdutil.FencedUsage)
 	f.BoolVar(&o.restore, "restore", false, "undo the changes of earlier elections, once enough replicas are in sync")
-	f.BoolVarP(&o.verbose, "verbose", "v", false, "list every partition, with the logs that were compared")
-	o.full = recoverycmd.NewElection(f, &o.Changer)
+	f.BoolVarP(&o.Verbose, "verbose", "v", false, "list every partition, with the logs that were compared")
+	cmdutil.AddSkipGroupFlag(f, &o.SkipGroups)
+	if env.Full.NewElection != nil {
+		o.full = env.Full.NewElection(f, &o.Changer)
+	}
 	return cmd
 }
 
-func (o *electOptions) run(ctx context.Context, env *cmdutil.Env, selection []string) error {
+func (o *electOptions) run(ctx context.Context, env *cmdutil.Env) error {
 	client, s, err := o.ConnectIf(ctx, env, operate.CheckPatch)
 	if err != nil {
 		return err
@@ -113,18 +119,22 @@ func (o *electOptions) run(ctx context.Context, env *cmdutil.Env, selection []st
 	switch {
 	case o.restore:
 		return o.runRestore(ctx, env, client, s)
-	case len(s.MinimalBrokers()) == 0:
-		return o.full.Run(ctx, env, client, s, selection, o.fenced, o.verbose)
-	case o.full.HasFlags():
-		return errkind.Refused.Errorf("--export-dir, --skip-export and --revert-failover need the full profile")
+	case o.full == nil:
+	case s.Features().Recovery:
+		o.ranFull = true
+		return o.full.Run(ctx, env, client, s, o.ElectRequest)
+	default:
+		if err := o.full.CheckUnused(); err != nil {
+			return err
+		}
 	}
-	return o.runElection(ctx, env, client, s, selection)
+	return o.runElection(ctx, env, client, s)
 }
 
 func (o *electOptions) runElection(
-	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot, selection []string,
+	ctx context.Context, env *cmdutil.Env, client *kafka.Client, s *kafka.Snapshot,
 ) error {
-	plan, err := elect.NewPlan(s, selection)
+	plan, err := elect.NewPlan(s, o.Selection)
 	o.outcome.Elections = slices.Concat(plan.Blocked, plan.Elections)
 	if err != nil {
 		o.AdviseSteps(env, advice.Unblock, triage.UnblockSteps(s, plan.Blocked)...)
@@ -145,13 +155,13 @@ func (o *electOptions) runElection(
 		}
 		return nil
 	}
-	if !o.fenced {
+	if !o.Fenced {
 		if err := plan.CheckFenced(); err != nil {
 			return err
 		}
 	}
 
-	plan.SkipGroups = o.full.SkipGroups()
+	plan.SkipGroups = o.SkipGroups
 	if err := plan.Examine(ctx, client); err != nil {
 		return err
 	}
@@ -173,14 +183,14 @@ func (o *electOptions) runElection(
 }
 
 func (o *electOptions) printPlan(env *cmdutil.Env, plan *elect.Plan) error {
-	if err := cmdutil.PrintElections(env, o.verbose, o.outcome.Elections); err != nil {
+	if err := cmdutil.PrintElections(env, o.Verbose, o.outcome.Elections); err != nil {
 		return err
 	}
 	var compared []int32
 	for _, e := range plan.Elections {
 		compared = lo.Union(compared, lo.Map(e.Logs, func(l kafka.Log, _ int) int32 { return l.Broker }))
 	}
-	if slices.Sort(compared); len(compared) > 0 && !o.verbose {
+	if slices.Sort(compared); len(compared) > 0 && !o.Verbose {
 		fmt.Fprintf(env.Out, "compared: the logs on %s (-v shows their ends)\n", textutil.Brokers(compared))
 	}
 	if len(plan.Unlist) > 0 {
@@ -189,7 +199,7 @@ func (o *electOptions) printPlan(env *cmdutil.Env, plan *elect.Plan) error {
 	for _, alike := range lo.PartitionBy(plan.MinISR, func(m operate.MinISR) int32 { return m.Lowered }) {
 		topics := lo.Map(alike, func(m operate.MinISR, _ int) string { return m.Topic })
 		fmt.Fprintf(env.Out, "min.insync.replicas is lowered to %d, so new records have fewer copies: %s\n",
-			alike[0].Lowered, cmdutil.JoinNames(topics, o.verbose))
+			alike[0].Lowered, cmdutil.JoinNames(topics, o.Verbose))
 	}
 	o.printObstacles(env, plan)
 	return nil
@@ -200,12 +210,12 @@ func (o *electOptions) printObstacles(env *cmdutil.Env, plan *elect.Plan) {
 	for _, alike := range lo.PartitionBy(plan.Kept, func(k elect.KeptMinISR) string { return k.Reason }) {
 		topics := lo.Map(alike, func(k elect.KeptMinISR, _ int) string { return k.Topic })
 		fmt.Fprintf(env.Out, "Writes to %s will still fail. min.insync.replicas is not lowered, because %s.\n",
-			cmdutil.JoinNames(topics, o.verbose), textutil.Sanitize(strings.TrimSuffix(alike[0].Reason, ".")))
+			cmdutil.JoinNames(topics, o.Verbose), textutil.Sanitize(strings.TrimSuffix(alike[0].Reason, ".")))
 	}
 	if len(plan.Unanswered) > 0 {
 		names := lo.Map(plan.Unanswered, func(id kafka.PartitionID, _ int) string { return id.String() })
 		fmt.Fprintf(env.Out, "The leaders of %s do not respond. Kafka elects no others until their sessions have expired, "+
-			"so wait for that, and run the command again.\n", cmdutil.JoinNames(names, o.verbose))
+			"so wait for that, and run the command again.\n", cmdutil.JoinNames(names, o.Verbose))
 	}
 }
 
@@ -218,6 +228,9 @@ func (o *electOptions) runRestore(
 	}
 	if note == nil {
 		fmt.Fprintln(env.Out, "nothing to restore: no election is recorded")
+		if s.HasOpenRecovery() {
+			fmt.Fprintf(env.Out, "A recovery of the full profile is open; %s finishes it.\n", advice.Step{Kind: advice.Salvage})
+		}
 		return nil
 	}
 	r, err := elect.PlanRestore(s, note)
@@ -235,7 +248,7 @@ func (o *electOptions) runRestore(
 			fmt.Fprintf(env.Out, "the order of the replicas is restored on %s\n", textutil.Count(len(r.Orders), "partition"))
 		}
 		if topics := slices.Sorted(maps.Keys(r.MinISR)); len(topics) > 0 {
-			fmt.Fprintf(env.Out, "min.insync.replicas is restored: %s\n", cmdutil.JoinNames(topics, o.verbose))
+			fmt.Fprintf(env.Out, "min.insync.replicas is restored: %s\n", cmdutil.JoinNames(topics, o.Verbose))
 		}
 		return nil
 	}

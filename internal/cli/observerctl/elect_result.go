@@ -43,7 +43,7 @@ func (o *electOptions) printResult(env *cmdutil.Env, plan *elect.Plan) error {
 // printNames prints a sentence whose first argument is the list of names, unless that is empty.
 func (o *electOptions) printNames(env *cmdutil.Env, names []string, format string, args ...any) {
 	if len(names) > 0 {
-		list := textutil.Sanitize(cmdutil.JoinNames(names, o.verbose))
+		list := textutil.Sanitize(cmdutil.JoinNames(names, o.Verbose))
 		fmt.Fprintf(env.Out, format+"\n", append([]any{list}, args...)...)
 	}
 }

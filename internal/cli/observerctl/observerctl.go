@@ -36,42 +36,38 @@ func RunWith(ctx context.Context, o cmdutil.Options, env *cli.Env, args []string
 func Commands(process *cli.Env) *cobra.Command { return newRoot(&cmdutil.Env{Env: process}) }
 
 func newRoot(env *cmdutil.Env) *cobra.Command {
+	env.Full = recoverycmd.Profile()
+	groups := []cli.Group{
+		{
+			Title: "Inspect a cluster",
+			Commands: []*cobra.Command{
+				NewContext(env),
+				NewStatus(env),
+				NewLag(env),
+				NewWatch(env),
+			},
+		},
+		{
+			Title: "Configure a cluster",
+			Commands: []*cobra.Command{
+				NewProtect(env),
+				NewPolicy(env),
+				NewPromote(env),
+				NewDemote(env),
+				NewElect(env),
+				NewAcceptLoss(env),
+				NewDrain(env),
+				NewReassign(env),
+			},
+		},
+	}
+	if env.Full.Commands != nil {
+		groups = append(groups, env.Full.Commands(env))
+	}
 	return cli.NewRoot(env.Env, cli.Program{
 		Name:    cli.Observerctl,
 		Summary: "Operate observer replicas for Apache Kafka. To build the patched jars, use observer-patch.",
-		Groups: []cli.Group{
-			{
-				Title: "Inspect a cluster",
-				Commands: []*cobra.Command{
-					NewContext(env),
-					NewStatus(env),
-					NewLag(env),
-					NewWatch(env),
-				},
-			},
-			{
-				Title: "Configure a cluster",
-				Commands: []*cobra.Command{
-					NewProtect(env),
-					NewPolicy(env),
-					NewPromote(env),
-					NewDemote(env),
-					NewElect(env),
-					NewAcceptLoss(env),
-					NewDrain(env),
-					NewReassign(env),
-				},
-			},
-			{
-				Title: "Recover a cluster (full profile only)",
-				Commands: []*cobra.Command{
-					recoverycmd.NewSwitchover(env),
-					recoverycmd.NewFailover(env),
-					recoverycmd.NewSalvage(env),
-					recoverycmd.NewQuorum(env),
-				},
-			},
-		},
+		Groups:  groups,
 	})
 }
 

@@ -241,7 +241,7 @@ func describeSettings(s *kafka.Snapshot, topics []string, r operate.SettingsRequ
 		promotes = promotes || s.Promotion != kafka.Manual
 		return policyText[s.Promotion]
 	})
-	if len(s.MinimalBrokers()) > 0 {
+	if !s.Features().Settings {
 		return lines, promotes
 	}
 

@@ -81,7 +81,7 @@ func runStatus(ctx context.Context, env *cmdutil.Env, o *statusOptions) error {
 		return err
 	}
 
-	options := status.Options{IgnoreTopics: o.ignoreTopics, ControllerRacks: racks}
+	options := status.Options{IgnoreTopics: o.ignoreTopics, ControllerRacks: racks, Extend: env.Full.Status}
 	if len(o.restart) > 0 {
 		return checkRestart(env, o, s, options)
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -17,15 +16,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cli/observerctl"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/ctltest"
-	"observer-patch/test/framework/golden"
-	"observer-patch/test/framework/kafkatest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -199,27 +195,6 @@ func TestStatusLargeCluster(t *testing.T) {
 	assert.Contains(t, string(text), "Observer lag  at most 0 records")
 	used := cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	t.Logf("%v of processor time, %d MB", used, cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10)
-}
-
-// Each golden file has a snapshot and, after a line of dashes, the expected output. A first line "-v" sets that flag.
-func TestStatusScreens(t *testing.T) {
-	const separator = "---\n"
-	files, err := filepath.Glob("testdata/status/*.txt")
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	for _, file := range files {
-		t.Run(strings.TrimSuffix(filepath.Base(file), ".txt"), func(t *testing.T) {
-			text, err := os.ReadFile(file)
-			require.NoError(t, err)
-			situation, _, found := strings.Cut(string(text), separator)
-			require.True(t, found)
-			snapshot, verbose := strings.CutPrefix(situation, "-v\n")
-			report := status.NewReport(kafkatest.Snapshot(t, snapshot), status.Options{})
-			var screen strings.Builder
-			require.NoError(t, observerctl.WriteStatus(&screen, report, advice.Connection{}, verbose))
-			golden.Assert(t, file, situation+separator+screen.String())
-		})
-	}
 }
 
 // followRepair carries out the first of the procedures that is a repair.

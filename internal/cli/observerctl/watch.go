@@ -119,6 +119,7 @@ func (o *watchOptions) openJournal() (*watch.Journal, error) {
 }
 
 func runWatch(ctx context.Context, env *cmdutil.Env, o *watchOptions) (err error) {
+	o.Status.Extend = env.Full.Status
 	if o.Status.ControllerRacks, err = cmdutil.ParseControllerRacks(nil, o.controllerRacks); err != nil {
 		return err
 	}

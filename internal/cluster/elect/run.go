@@ -78,7 +78,7 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 func (plan *Plan) question() string {
 	switch {
 	case len(plan.Elections) > 0:
-		age := triage.StalenessOf(plan.s, plan.Elections, nil).Clause()
+		age := triage.StalenessOf(plan.s, plan.Elections, triage.History{}).Clause()
 		return fmt.Sprintf("Elect %s%s?", textutil.Count(len(plan.Elections), "leader"), age)
 	case len(plan.MinISR) > 0:
 		return "Lower min.insync.replicas?"

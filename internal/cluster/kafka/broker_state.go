@@ -97,25 +97,6 @@ func (b BrokerState) Reported() bool { return b.Generation > 0 && !b.minimal }
 // LacksFullPatch reports whether the broker is known to run unpatched jars or the minimal profile.
 func (b BrokerState) LacksFullPatch() bool { return b.Answered && !b.Reported() }
 
-// PatchedBrokers returns the brokers that are known to run either profile, and those that are known not to.
-func (s *Snapshot) PatchedBrokers() (with, without []int32) {
-	with = s.BrokersWhere(func(b Broker) bool { return b.Minimal || s.States[b.ID].Generation > 0 })
-	without = s.BrokersWhere(func(b Broker) bool {
-		return b.Unpatched || s.States[b.ID].Answered && s.States[b.ID].Generation == 0
-	})
-	return with, without
-}
-
-// FullPatchBrokers returns the brokers that are known to run the full profile.
-func (s *Snapshot) FullPatchBrokers() []int32 {
-	return s.BrokersWhere(func(b Broker) bool { return s.States[b.ID].Reported() })
-}
-
-// MinimalBrokers returns the brokers that are known to run the minimal profile.
-func (s *Snapshot) MinimalBrokers() []int32 {
-	return s.BrokersWhere(func(b Broker) bool { return b.Minimal || s.States[b.ID].minimal })
-}
-
 // SavedRecords describes a file in which a broker has saved records before truncating them. The topic may have been
 // deleted, and its name is shortened to 120 characters.
 type SavedRecords struct {
@@ -402,4 +383,17 @@ func (s *Snapshot) DivergedAt(id PartitionID, log Log) (offset int64, hasDiverge
 		}
 	}
 	return offset, hasDiverged
+}
+
+// BrokerTime returns the current time by the broker's clock that is furthest ahead, or by the local clock if no broker
+// has reported its time. The snapshot must have the brokers' states.
+func (s *Snapshot) BrokerTime() time.Time {
+	offsets := lo.FilterMap(lo.Values(s.States), func(b BrokerState, _ int) (time.Duration, bool) {
+		return b.ClockAhead.Value, b.ClockAhead.Known
+	})
+	now := time.Now().Round(0) // the monotonic clock would stop while this machine is suspended
+	if len(offsets) == 0 {
+		return now
+	}
+	return now.Add(slices.Max(offsets))
 }

@@ -119,7 +119,7 @@ func (o *Observers) listUpdates(name string, items []string) ConfigUpdates {
 		for ; count < len(items) && size+len(items[count]) < noteChunk; count++ {
 			size += len(",") + len(items[count])
 		}
-		updates[chunkKey(name, chunk)] = new(strings.Join(items[:count], ","))
+		updates[ChunkKey(name, chunk)] = new(strings.Join(items[:count], ","))
 		items = items[count:]
 	}
 	return updates

@@ -204,7 +204,7 @@ func (o *Observers) FailoverUpdates(failovers Failovers) ConfigUpdates {
 		updates[key] = nil
 	}
 	for i, chunk := range slices.Collect(slices.Chunk(entries, failoversPerKey)) {
-		key := chunkKey(FailoversNote, i)
+		key := ChunkKey(FailoversNote, i)
 		updates[key] = new(strings.Join(chunk, ","))
 		if *updates[key] == o.Configs[key] {
 			delete(updates, key)

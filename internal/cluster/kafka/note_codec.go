@@ -55,9 +55,9 @@ func (e *NoteError) Error() string {
 	cause := strings.Map(printable, fmt.Sprintf("%.400s", e.Cause))
 
 	if errors.Is(e.Cause, ErrNewerNote) {
-		return fmt.Sprintf("the cluster default %s %s", chunkKey(e.Name, 0), cause)
+		return fmt.Sprintf("the cluster default %s %s", ChunkKey(e.Name, 0), cause)
 	}
-	return fmt.Sprintf("the cluster default %s is damaged: %s", chunkKey(e.Name, 0), cause)
+	return fmt.Sprintf("the cluster default %s is damaged: %s", ChunkKey(e.Name, 0), cause)
 }
 
 func (e *NoteError) Unwrap() error { return e.Cause }

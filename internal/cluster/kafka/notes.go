@@ -36,7 +36,8 @@ const noteChunk = 30_000
 
 var noteKey = regexp.MustCompile(`^observer\.note\.[\w.-]+$`)
 
-func chunkKey(name string, chunk int) string { return NotePrefix + name + "." + strconv.Itoa(chunk) }
+// ChunkKey returns the cluster default that stores one part of a note.
+func ChunkKey(name string, chunk int) string { return NotePrefix + name + "." + strconv.Itoa(chunk) }
 
 // isToolState reports whether a key stores a note or a truncation approval. Neither changes the role of a replica.
 func isToolState(key string) bool { return noteKey.MatchString(key) || approvalKey.MatchString(key) }
@@ -56,8 +57,8 @@ func (o *Observers) NoteConfigs(name string) map[string]string {
 // noteText joins observer.note.NAME.0, .1 and so on.
 func (o *Observers) noteText(name string) string {
 	var text strings.Builder
-	for chunk := 0; o.Configs[chunkKey(name, chunk)] != ""; chunk++ {
-		text.WriteString(o.Configs[chunkKey(name, chunk)])
+	for chunk := 0; o.Configs[ChunkKey(name, chunk)] != ""; chunk++ {
+		text.WriteString(o.Configs[ChunkKey(name, chunk)])
 	}
 	return text.String()
 }
@@ -146,11 +147,11 @@ func (o *Observers) NoteUpdates(name string, v any) (ConfigUpdates, error) {
 			end--
 		}
 		value := text[:end]
-		updates[chunkKey(name, chunk)] = &value
+		updates[ChunkKey(name, chunk)] = &value
 		text = text[end:]
 	}
 	// Readers stop at the first missing chunk. Delete the next key, in case another process has stored a longer note.
-	updates[chunkKey(name, chunk)] = nil
+	updates[ChunkKey(name, chunk)] = nil
 	return updates, nil
 }
 

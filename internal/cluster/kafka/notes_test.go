@@ -67,7 +67,7 @@ func TestUnreadableNotes(t *testing.T) {
 		"two documents":          {text: `v1:{}{}`},
 		"valid JSON that is big": {text: "v1:zstd:" + base64.RawURLEncoding.EncodeToString(bomb)},
 	} {
-		o := ParseObservers(map[string]string{chunkKey("test", 0): test.text}, false)
+		o := ParseObservers(map[string]string{ChunkKey("test", 0): test.text}, false)
 		_, err := o.ReadNote("test", &testNote{})
 
 		require.ErrorAs(t, err, new(*NoteError), name)

@@ -92,3 +92,7 @@ func (s Settings) fromProperties(props auth.Properties, warn func(string)) ([]kg
 	}
 	return append(opts, security...), nil
 }
+
+// ExemptClientID is the client.id with which any client passes the hold of a recovery; see
+// ObserverIsolation.isObserverctl.
+const ExemptClientID = "observer-patch"

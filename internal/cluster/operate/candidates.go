@@ -53,7 +53,7 @@ func StandbyRack(s *kafka.Snapshot) (targets advice.Targets, found bool) {
 
 	brokers := s.BrokersWhere(func(b kafka.Broker) bool { return b.Rack == standby[0] })
 	targets.Observers = min(len(brokers), minISR)
-	if !hasOverrides(s) || s.Observers.UsesFile() {
+	if !s.Features().Overrides || s.Observers.UsesFile() {
 		targets.Brokers = brokers
 	} else {
 		targets.Racks = standby

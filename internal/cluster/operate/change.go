@@ -42,11 +42,13 @@ type Edit struct {
 	Before, After kafka.ObserverList
 }
 
-func newChange() Change {
+// NewChange returns a change that does nothing yet.
+func NewChange() Change {
 	return Change{Updates: kafka.ConfigUpdates{}, join: map[string][]int32{}, leave: map[string][]int32{}}
 }
 
-func (c *Change) note(format string, args ...any) {
+// Note adds a sentence to Notes, unless it is there already.
+func (c *Change) Note(format string, args ...any) {
 	if text := fmt.Sprintf(format, args...); !slices.Contains(c.Notes, text) {
 		c.Notes = append(c.Notes, text)
 	}
@@ -59,7 +61,7 @@ func (c *Change) note(format string, args ...any) {
 // has the requested role. An interrupted command may have stored the role before the ISRs changed, and repeating the
 // command must still wait for them.
 func (c *Change) resolve(s *kafka.Snapshot, scopes []string, r Request) {
-	forgetIfRestored(s, c.Updates)
+	ForgetIfRestored(s, c.Updates)
 	ForgetUndonePromotions(s, c.Updates)
 	c.After = s.Observers.With(c.Updates)
 	c.Brokers = s.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && r.selects(b) })
@@ -179,7 +181,8 @@ func Pending(s *kafka.Snapshot, c Change) (partitions int, topics []string) {
 }
 
 const (
-	pollInterval = 100 * time.Millisecond
+	// PollInterval is the shortest pause between two polls.
+	PollInterval = 100 * time.Millisecond
 	pollBackoff  = 4 // the pause between polls, as a multiple of the last poll's duration
 )
 
@@ -217,7 +220,7 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 
 // pauseAfterPoll waits before the next poll, given the start of the last one. It returns ctx.Err() if ctx ends first.
 func pauseAfterPoll(ctx context.Context, start time.Time) error {
-	kafka.Pause(ctx, max(pollInterval, pollBackoff*time.Since(start)))
+	kafka.Pause(ctx, max(PollInterval, pollBackoff*time.Since(start)))
 	return ctx.Err()
 }
 

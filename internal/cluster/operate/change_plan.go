@@ -21,7 +21,8 @@ type ISRWait struct {
 	Progress func(string)
 }
 
-func (w ISRWait) limit(ctx context.Context, wait func(context.Context) error) error {
+// Limit runs wait, and ends it with [ErrISRTimeout] once the timeout has passed.
+func (w ISRWait) Limit(ctx context.Context, wait func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
 
@@ -45,21 +46,7 @@ func (c Change) Plan(client *kafka.Client, store safety.Store, named []string, w
 
 	plan := planToStore(client, safety.Plan{Config: c.Updates, Store: store}, named)
 	plan.Add("wait for the ISRs", func(ctx context.Context) error {
-		return wait.limit(ctx, func(ctx context.Context) error { return Wait(ctx, client, c, progress) })
-	})
-	return plan
-}
-
-// Plan returns a plan whose only step runs the switchover. See [Change.Plan] for named.
-func (sw *Switchover) Plan(client *kafka.Client, named []string, wait ISRWait) *Plan {
-	plan := &Plan{Needs: append(NeedsToConfigure(named), kafka.OnCluster(kafka.OpAlter)...), Safety: &sw.Promote}
-	plan.Add("move the ISRs and the leaders", func(ctx context.Context) error {
-		err := wait.limit(ctx, func(ctx context.Context) error { return sw.Run(ctx, client, plan.Accepted, wait.Progress) })
-		if err != nil {
-			return fmt.Errorf("%w. Both the old and the new racks may be in the ISRs; "+
-				"run the same command again to finish the switchover", Interruption(err))
-		}
-		return nil
+		return wait.Limit(ctx, func(ctx context.Context) error { return Wait(ctx, client, c, progress) })
 	})
 	return plan
 }

@@ -51,7 +51,7 @@ func agreedSnapshot(ctx context.Context, client *kafka.Client) (*kafka.Snapshot,
 	wait, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
 	for wait.Err() == nil && !brokersAgree(wait, client, s.Brokers, topics) {
-		kafka.Pause(wait, pollInterval)
+		kafka.Pause(wait, PollInterval)
 	}
 	return client.Snapshot(ctx)
 }
@@ -98,9 +98,9 @@ func brokersAgree(ctx context.Context, client *kafka.Client, brokers []kafka.Bro
 	return true
 }
 
-// awaitAgreement waits until all partitions of the topics satisfy the given condition in the metadata of every
+// AwaitAgreement waits until all partitions of the topics satisfy the given condition in the metadata of every
 // responsive broker, so that the next command cannot plan from stale metadata.
-func awaitAgreement(
+func AwaitAgreement(
 	ctx context.Context, client *kafka.Client, topics []string, done func(health.Partition) bool,
 ) error {
 	return safety.Await(ctx, func() (string, error) {
@@ -131,7 +131,7 @@ func AwaitReplaced(ctx context.Context, client *kafka.Client, former map[kafka.P
 		return nil
 	}
 
-	return awaitAgreement(ctx, client, nil, func(p health.Partition) bool {
+	return AwaitAgreement(ctx, client, nil, func(p health.Partition) bool {
 		replicas, reassigned := former[p.PartitionID()]
 		return !reassigned || !slices.Equal(p.Replicas, replicas)
 	})

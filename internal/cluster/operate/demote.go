@@ -60,7 +60,7 @@ func (c *Change) checkDemotionUnlessRepair(s *kafka.Snapshot) error {
 	}
 	if brokers, partitions := neededDespite(s, c.Updates); len(brokers) > 0 {
 		promote := Request{Brokers: brokers}.Step(advice.Promote)
-		c.note("Writes to %s depend on %s, and an observer would not rejoin the ISR after a restart. After this repair, "+
+		c.Note("Writes to %s depend on %s, and an observer would not rejoin the ISR after a restart. After this repair, "+
 			"run %s.", textutil.JoinFirst(partitions), textutil.Brokers(brokers), promote)
 	}
 	return nil
@@ -70,18 +70,18 @@ func (c *Change) checkDemotionUnlessRepair(s *kafka.Snapshot) error {
 // rack or the configuration is unknown, if only observers would remain online, or if a partition without automatic
 // promotion needs one of the brokers to reach min.insync.replicas.
 func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
-	if err := checkRequest(s, r, kafka.ObserverList{}); err != nil {
+	if err := CheckRequest(s, r, kafka.ObserverList{}); err != nil {
 		return Change{}, err
 	}
 
-	c := newChange()
-	if len(r.Racks) > 0 && (!hasOverrides(s) || r.editsFile(s, scopes(r.Topics)[0])) {
+	c := NewChange()
+	if len(r.Racks) > 0 && (!s.Features().Overrides || r.editsFile(s, scopes(r.Topics)[0])) {
 		r.Brokers, r.Racks = s.BrokersWhere(r.selects), nil
 		if unknown := lo.Without(s.BrokersWhere(kafka.Broker.RackUnknown), r.Brokers...); len(unknown) > 0 {
 			return Change{}, advice.Refusef("this list holds only broker IDs, and the rack of offline %s is unknown; specify "+
 				"%s instead, and any offline brokers of that rack", textutil.Brokers(unknown), textutil.Brokers(r.Brokers))
 		}
-		c.note("This list holds only broker IDs: brokers that join the rack later will not be observers.")
+		c.Note("This list holds only broker IDs: brokers that join the rack later will not be observers.")
 	}
 
 	for _, topic := range scopes(r.Topics) {
@@ -94,7 +94,7 @@ func PlanDemotion(s *kafka.Snapshot, r Request) (Change, error) {
 		return slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return r.selects(b) && !l.Contains(b) })
 	})
 	if len(r.Topics) == 0 && len(exempt) > 0 {
-		c.note("Topics with their own list change only with --topic: %s.", textutil.JoinFirst(exempt))
+		c.Note("Topics with their own list change only with --topic: %s.", textutil.JoinFirst(exempt))
 	}
 
 	c.resolve(s, scopes(r.Topics), r)

@@ -15,10 +15,12 @@ import (
 	"observer-patch/internal/cluster/kafka"
 )
 
-const failbackNote = "failback"
+// FailbackNote is the name of the note that stores a [Failback].
+const FailbackNote = "failback"
 
-// Failback records the observer lists that failovers have replaced, so that [PlanFailback] can restore them. It is
-// stored as a note, in the same request that replaces the lists. After the failback, the note is empty.
+// Failback records the observer lists that failovers have replaced, so that a failback can restore them. It is
+// stored as a note, in the same request that replaces the lists. After the failback, the note is empty. Promotions and
+// demotions keep it current, in either profile.
 type Failback struct {
 	// Before maps the keys of all observer lists to their values before the first failover.
 	Before map[string]string `json:"before,omitempty"`
@@ -50,15 +52,15 @@ func isListKey(key string) bool {
 	return kafka.SettingOf(key) == kafka.SettingIDs || kafka.SettingOf(key) == kafka.SettingRacks
 }
 
-// listsOf returns the keys and values that store the observer lists.
-func listsOf(o kafka.Observers) map[string]string {
+// ListsOf returns the keys and values that store the observer lists.
+func ListsOf(o kafka.Observers) map[string]string {
 	return lo.PickBy(o.Configs, func(key, _ string) bool { return isListKey(key) && o.Invalid[key] == "" })
 }
 
-// listChanges returns the updates that replace the observer lists of one configuration with the lists of another.
-func listChanges(from, to kafka.Observers) kafka.ConfigUpdates {
+// ListChanges returns the updates that replace the observer lists of one configuration with the lists of another.
+func ListChanges(from, to kafka.Observers) kafka.ConfigUpdates {
 	updates := kafka.ConfigUpdates{}
-	old, wanted := listsOf(from), listsOf(to)
+	old, wanted := ListsOf(from), ListsOf(to)
 	for _, key := range lo.Without(lo.Keys(old), lo.Keys(wanted)...) {
 		updates[key] = nil
 	}
@@ -73,81 +75,52 @@ func listChanges(from, to kafka.Observers) kafka.ConfigUpdates {
 // LoadFailback returns the note, which is empty if there is none or if it is damaged.
 func LoadFailback(s *kafka.Snapshot) (*Failback, error) {
 	f := &Failback{}
-	if _, err := s.Observers.ReadNote(failbackNote, f); err != nil {
+	if _, err := s.Observers.ReadNote(FailbackNote, f); err != nil {
 		return &Failback{}, err
 	}
 	return f, nil
+}
+
+// Updates returns the updates that store the note.
+func (f *Failback) Updates(s *kafka.Snapshot) (kafka.ConfigUpdates, error) {
+	return s.Observers.NoteUpdates(FailbackNote, f)
 }
 
 // NeedsFailback reports whether a failover has replaced observer lists that have not been restored. It fails if the
 // note is damaged.
 func NeedsFailback(s *kafka.Snapshot) (bool, error) {
 	f, err := LoadFailback(s)
-	return len(f.Racks) > 0 && len(listChanges(s.Observers, f.restored(s))) > 0, err
+	return len(f.Racks) > 0 && len(ListChanges(s.Observers, f.Restored(s))) > 0, err
 }
 
-// TemporaryObservers returns the observers that the failback will make full replicas again.
-func TemporaryObservers(s *kafka.Snapshot) []int32 {
-	f, _ := LoadFailback(s) // NeedsFailback reports errors
-	after := *s
-	after.Observers = f.restored(s)
-	return s.BrokersWhere(func(b kafka.Broker) bool {
-		return slices.ContainsFunc(s.Topics, func(t kafka.Topic) bool {
-			return s.Listed(t.Name, b.ID) && !after.Listed(t.Name, b.ID)
-		})
-	})
-}
-
-// forgetIfRestored adds the deletion of the note to updates that restore the lists by other means than a failback.
+// ForgetIfRestored adds the deletion of the note to updates that restore the lists by other means than a failback.
 // The note would otherwise make a later change of roles look like the effect of the failover.
-func forgetIfRestored(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
+func ForgetIfRestored(s *kafka.Snapshot, updates kafka.ConfigUpdates) {
 	after := *s
 	after.Observers = s.Observers.With(updates)
 	f, _ := LoadFailback(&after)
 	if len(updates) == 0 || len(f.Racks) == 0 {
 		return
 	}
-	restored := f.restored(&after)
+	restored := f.Restored(&after)
 	if lo.EveryBy(append(after.Observers.Overrides(), kafka.ClusterDefault), func(scope string) bool {
 		now, original := after.Observers.Own(scope).List, restored.Own(scope).List
 		return now.Stored == original.Stored && now.Value.Equal(original.Value)
 	}) {
-		maps.Copy(updates, listChanges(after.Observers, restored)) // deletes keys that are empty now
-		deleteNoteKeys(updates, after.Observers, failbackNote)
+		maps.Copy(updates, ListChanges(after.Observers, restored)) // deletes keys that are empty now
+		DeleteNoteKeys(updates, after.Observers, FailbackNote)
 	}
 }
 
-// record completes f, and adds it to updates that change observer lists. If an earlier failover has not been undone,
-// the note keeps the lists from before that one.
-func (f *Failback) record(s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
-	earlier, err := LoadFailback(s)
-	if err != nil {
-		return err
-	}
-
-	f.Before, f.After = listsOf(earlier.restored(s)), listsOf(s.Observers.With(updates))
-	if halfway, _ := LoadSwitchover(s); halfway != nil && halfway.Before != nil && len(earlier.Racks) == 0 {
-		f.Before = halfway.Before
-	}
-	f.Absent = lo.Reject(lo.Union(earlier.Absent, f.Absent), func(id int32, _ int) bool { return s.Broker(id).Alive })
-	f.Racks = map[int32]string{}
-	for _, b := range s.Brokers {
-		f.Racks[b.ID] = cmp.Or(b.Rack, earlier.Racks[b.ID])
-	}
-	note, err := s.Observers.NoteUpdates(failbackNote, f)
-	maps.Copy(updates, note)
-	return err
-}
-
-// restored returns the configuration after the failback. Unless brokers or roles have changed since the failover, its
+// Restored returns the configuration after the failback. Unless brokers or roles have changed since the failover, its
 // lists are exactly the recorded ones.
-func (f *Failback) restored(s *kafka.Snapshot) kafka.Observers {
+func (f *Failback) Restored(s *kafka.Snapshot) kafka.Observers {
 	if len(f.Racks) == 0 {
 		return s.Observers
 	}
 	before := kafka.ParseObservers(f.Before, s.Observers.ZooKeeper)
 	after := kafka.ParseObservers(f.After, s.Observers.ZooKeeper)
-	predecessors, _ := f.predecessors(s)
+	predecessors, _ := f.Predecessors(s)
 
 	updates := kafka.ConfigUpdates{}
 	defaults := s.Observers.Of(kafka.ClusterDefault).List.Value
@@ -202,11 +175,11 @@ func (f *Failback) merge(
 	return kafka.NewObserverList(append(byID, neverSeen...), merged.Racks)
 }
 
-// predecessors maps the new brokers that have received replicas to the recorded brokers whose roles they take. That
+// Predecessors maps the new brokers that have received replicas to the recorded brokers whose roles they take. That
 // is a retired broker of the same rack, or else another broker of that rack, or else any retired broker. A broker
 // is retired if it is offline and has no replicas. The second result lists the retired brokers among which the choice
 // was arbitrary.
-func (f *Failback) predecessors(s *kafka.Snapshot) (found map[int32]kafka.Broker, guessed []kafka.Broker) {
+func (f *Failback) Predecessors(s *kafka.Snapshot) (found map[int32]kafka.Broker, guessed []kafka.Broker) {
 	recorded := lo.Map(slices.Sorted(maps.Keys(f.Racks)), func(id int32, _ int) kafka.Broker {
 		return kafka.Broker{ID: id, Rack: cmp.Or(f.Racks[id], s.Broker(id).Rack)}
 	})
@@ -234,4 +207,11 @@ func (f *Failback) predecessors(s *kafka.Snapshot) (found map[int32]kafka.Broker
 		}
 	}
 	return found, guessed
+}
+
+// DeleteNoteKeys adds the deletion of a stored note to the updates.
+func DeleteNoteKeys(updates kafka.ConfigUpdates, stored kafka.Observers, name string) {
+	for key := range stored.NoteConfigs(name) {
+		updates[key] = nil
+	}
 }

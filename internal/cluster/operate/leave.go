@@ -31,7 +31,7 @@ func (r DrainRequest) leaves(s *kafka.Snapshot) bool {
 		return false
 	}
 	needsFailback, err := NeedsFailback(s)
-	if err != nil || needsFailback || len(s.Observers.NoteConfigs(kafka.RecoveryNote)) > 0 {
+	if err != nil || needsFailback || s.HasOpenRecovery() {
 		return false
 	}
 

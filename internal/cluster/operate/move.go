@@ -96,14 +96,14 @@ func (m *Mover) Throttle(ctx context.Context, moves []Move) error {
 
 // runWave polls until the moves of a wave are complete. The last argument is the number of moves in later waves.
 func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error {
-	pause := pollInterval // start short, because a small replica catches up almost immediately
+	pause := PollInterval // start short, because a small replica catches up almost immediately
 	meter := &copyMeter{limit: m.Rate}
 	for round := 0; len(m.Topics) > 0; round++ {
 		start := time.Now()
 		progress, err := m.advance(ctx, wave, all, meter)
 		// A move can take hours, and must survive the failure of a controller. Most errors after the first round are
 		// therefore only shown as progress.
-		isFatal := round == 0 || errors.Is(err, errOutdated)
+		isFatal := round == 0 || errors.Is(err, ErrOutdated)
 
 		var gone *kafka.NoTopicError
 		switch {
@@ -151,7 +151,8 @@ func (m *Mover) advance(ctx context.Context, wave, all []Move, meter *copyMeter)
 	return progress, nil
 }
 
-var errOutdated = errors.New("since the plan was made")
+// ErrOutdated is wrapped by the errors about changes that another client has made.
+var ErrOutdated = errors.New("since the plan was made")
 
 // checkStillValid fails if a move would delete a replica that another client has added, or is blocked by one that has
 // stopped fetching to keep lost records. Waiting would not change either.
@@ -164,11 +165,11 @@ func (m *Mover) checkStillValid(s *kafka.Snapshot, moves []Move) error {
 		known := slices.Concat(m.Before.Partition(move.Topic, move.Partition).Replicas, move.To)
 		for _, broker := range p.Replicas {
 			if !slices.Contains(known, broker) {
-				return fmt.Errorf("%s was reassigned by another client %w", move, errOutdated)
+				return fmt.Errorf("%s was reassigned by another client %w", move, ErrOutdated)
 			}
 			if _, isStopped := p.Stopped(broker); isStopped && moveBlocker(p, move) != nil {
 				return advice.Errorf("broker %d has reported lost records of %s %w; %s shows how to recover them",
-					broker, move, errOutdated, advice.Step{Kind: advice.Status})
+					broker, move, ErrOutdated, advice.Step{Kind: advice.Status})
 			}
 		}
 	}
@@ -234,5 +235,5 @@ func (m *Mover) verify(ctx context.Context, moves []Move) error {
 		replicas, moved := want[p.PartitionID()]
 		return !moved || slices.Equal(replicas, p.Replicas)
 	}
-	return awaitAgreement(ctx, m.Client, m.Topics, arrived)
+	return AwaitAgreement(ctx, m.Client, m.Topics, arrived)
 }

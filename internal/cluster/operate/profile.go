@@ -115,12 +115,6 @@ func CheckFullPatch(s *kafka.Snapshot) error {
 	return CheckPatch(s)
 }
 
-// hasOverrides reports whether topics can have observer settings of their own, and lists can contain racks. That needs
-// the full profile and KRaft.
-func hasOverrides(s *kafka.Snapshot) bool {
-	return !s.Observers.ZooKeeper && len(s.MinimalBrokers()) == 0
-}
-
 // checkFullProfile refuses the given flags if a running broker has the minimal profile.
 func checkFullProfile(s *kafka.Snapshot, flags string) error {
 	if minimal := s.MinimalBrokers(); len(minimal) > 0 {

@@ -18,7 +18,7 @@ import (
 // PlanPromotion plans the removal of brokers from observer lists. It returns an [errkind.Refused] error if a named
 // broker is unknown or offline with replicas, or if a full replica keeps records that its leader has lost.
 func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
-	if err := checkRequest(s, r, s.Observers.Union()); err != nil {
+	if err := CheckRequest(s, r, s.Observers.Union()); err != nil {
 		return Change{}, err
 	}
 
@@ -34,10 +34,10 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 		topics = append(topics, overridesWhere(s, func(kafka.ObserverList) bool { return true })...)
 	}
 
-	c := newChange()
+	c := NewChange()
 	isListed := func(b int32, _ int) bool { return s.Observers.Union().MayContain(s.Broker(b)) }
 	if unlisted := lo.Reject(r.Brokers, isListed); len(unlisted) > 0 { // no error, because the command may be repeated
-		c.note("Not on the observer list: %s.", textutil.Brokers(unlisted))
+		c.Note("Not on the observer list: %s.", textutil.Brokers(unlisted))
 	}
 
 	// While the files differ, the new list demotes each broker that it retains on the nodes that have omitted it so far.
@@ -59,7 +59,7 @@ func PlanPromotion(s *kafka.Snapshot, r Request) (Change, error) {
 	c.resolve(s, topics, r)
 	offline := s.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive && slices.Contains(r.Racks, b.Rack) })
 	if len(offline) > 0 {
-		c.note("Not waiting for offline %s.", textutil.Brokers(offline))
+		c.Note("Not waiting for offline %s.", textutil.Brokers(offline))
 	}
 
 	c.notePromotionRisks(s)
@@ -91,18 +91,18 @@ func (c *Change) notePromotionRisks(s *kafka.Snapshot) {
 		if after := s.Observers.With(c.Updates); !s.GuardsAllReplicas() || !after.EnablesGuard() {
 			note += "It has no truncation guard, and its followers are not guarded against it. "
 		}
-		c.note("%s%s promotes it where needed, and keeps the list.", note,
+		c.Note("%s%s promotes it where needed, and keeps the list.", note,
 			advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: "on"}})
 	}
 	c.Notes = append(c.Notes, retentionRisks(s, isPromoted)...)
 
 	uncleanTopics = slices.Compact(uncleanTopics)
 	if len(uncleanTopics) > 0 {
-		c.note("%s", advice.UncleanPromotionRisk(textutil.JoinFirst(uncleanTopics)))
+		c.Note("%s", advice.UncleanPromotionRisk(textutil.JoinFirst(uncleanTopics)))
 	}
 	if len(lateBrokers) > 0 {
 		slices.Sort(lateBrokers)
-		c.note("%s", advice.LateStartRisk(textutil.JoinFirst(latePartitions), textutil.Brokers(lateBrokers)))
+		c.Note("%s", advice.LateStartRisk(textutil.JoinFirst(latePartitions), textutil.Brokers(lateBrokers)))
 	}
 }
 
@@ -124,14 +124,14 @@ func (c *Change) unlist(s *kafka.Snapshot, topic string, r Request) error {
 				"the cluster does not report the rack of offline %s", named[0], rack, textutil.Brokers(unknown))
 		default:
 			ids = append(ids, members...)
-			c.note("Rack %s is no longer listed: brokers that join it will not be observers.", rack)
+			c.Note("Rack %s is no longer listed: brokers that join it will not be observers.", rack)
 		}
 	}
 
 	ids = slices.DeleteFunc(ids, func(b int32) bool { return r.selects(s.Broker(b)) })
 	kept := lo.Filter(ids, func(b int32, _ int) bool { return s.Broker(b).RackUnknown() })
 	if len(r.Racks) > 0 && len(kept) > 0 {
-		c.note("Still on the observer list, because the rack is unknown: offline %s.", textutil.Brokers(kept))
+		c.Note("Still on the observer list, because the rack is unknown: offline %s.", textutil.Brokers(kept))
 	}
 
 	after := kafka.NewObserverList(ids, racks)
@@ -150,7 +150,7 @@ func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList,
 	if r.editsFile(s, topic) { // even if the list stays the same, because a controller's file may differ
 		maps.Copy(c.Updates, kafka.FileUpdates(list))
 		if s.Observers.FilesDiffer() {
-			c.note("The files differ now. Every broker in the new list becomes an observer on all nodes.")
+			c.Note("The files differ now. Every broker in the new list becomes an observer on all nodes.")
 		}
 		return
 	}
@@ -160,10 +160,10 @@ func (c *Change) store(s *kafka.Snapshot, topic string, list kafka.ObserverList,
 
 	maps.Copy(c.Updates, s.Observers.ListUpdates(topic, list))
 	if !before.Stored && s.Observers.UsesFile() {
-		c.note("The list is stored in the cluster, and takes the place of the observer.ids files.")
+		c.Note("The list is stored in the cluster, and takes the place of the observer.ids files.")
 	}
 	if Inherits(s, topic) {
-		c.note("A topic with its own list no longer follows the cluster default.")
+		c.Note("A topic with its own list no longer follows the cluster default.")
 		c.addReset(topic)
 	}
 }
@@ -195,7 +195,7 @@ func uselessNotes(s *kafka.Snapshot) []string {
 	election, electionErr := LoadElection(s)
 	_, layoutErr := layout.Load(s)
 	_, promotionsErr := LoadPromotions(s)
-	candidates := []string{failbackNote, switchoverNote, "report", "settled"}
+	candidates := []string{FailbackNote, "switchover", "report", "settled"}
 	if election == nil {
 		candidates = append(candidates, kafka.ElectedNote)
 	}

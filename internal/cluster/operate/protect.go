@@ -21,8 +21,8 @@ type TopicSelection struct {
 	Named, Ignored []string
 }
 
-// resolve returns the selected topics of s.
-func (sel TopicSelection) resolve(s *kafka.Snapshot) ([]*kafka.Topic, error) {
+// Resolve returns the selected topics of s.
+func (sel TopicSelection) Resolve(s *kafka.Snapshot) ([]*kafka.Topic, error) {
 	for _, name := range slices.Concat(sel.Named, sel.Ignored) {
 		if s.Topic(name) == nil {
 			return nil, errkind.Invalid.Wrap(&kafka.NoTopicError{Topic: name})
@@ -86,7 +86,7 @@ type Protection struct {
 //  4. Where a full replica is about to become an observer, plan to copy its replacement first.
 func PlanProtection(s *kafka.Snapshot, r ProtectRequest) (Protection, error) {
 	out := Protection{Shapes: map[layout.Counts]int{}}
-	topics, err := r.Topics.resolve(s)
+	topics, err := r.Topics.Resolve(s)
 	if err != nil {
 		return out, err
 	}
@@ -194,14 +194,14 @@ func (r ProtectRequest) planTopic(
 // that use tiered storage.
 func (pr *Protection) noteSideEffects(fragile, unselected, tiered []string) {
 	if len(fragile) > 0 {
-		pr.Change.note("There is no spare full replica, so a restart interrupts writes to %s.", textutil.JoinFirst(fragile))
+		pr.Change.Note("There is no spare full replica, so a restart interrupts writes to %s.", textutil.JoinFirst(fragile))
 	}
 	if len(unselected) > 0 {
-		pr.Change.note("The observer list also applies to %s, whose full replicas on these brokers become observers and "+
+		pr.Change.Note("The observer list also applies to %s, whose full replicas on these brokers become observers and "+
 			"are not replaced. Protect all topics to avoid that.", textutil.JoinFirst(unselected))
 	}
 	if len(tiered) > 0 {
-		pr.Change.note("%s", advice.TieredRisk(textutil.JoinAnd(tiered)))
+		pr.Change.Note("%s", advice.TieredRisk(textutil.JoinAnd(tiered)))
 	}
 }
 
@@ -362,9 +362,9 @@ func isUnfinished(p health.Partition, broker int32, unthrottled bool) bool {
 // protectionConfig plans the demotion that r asks for. For the topics that the operator has specified, it also sets or
 // deletes observer.count=0, which declares a topic intentionally unprotected.
 func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error) {
-	c = newChange()
+	c = NewChange()
 	if len(r.Demote.Brokers)+len(r.Demote.Racks) > 0 {
-		if hasOverrides(s) { // otherwise, the brokers become observers for the whole cluster
+		if s.Features().Overrides { // otherwise, the brokers become observers for the whole cluster
 			r.Demote.Topics = r.Topics.Named
 		}
 		r.Demote.IgnoreFile = !r.Distributes
@@ -374,7 +374,7 @@ func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error)
 	}
 
 	unprotect := r.Count == kafka.Known(0)
-	if unprotect && !hasOverrides(s) {
+	if unprotect && !s.Features().Overrides {
 		return c, advice.Refusef("--count 0 works neither with ZooKeeper nor with the minimal profile; " +
 			"pass --ignore-topic to status, protect and watch instead")
 	}
@@ -384,10 +384,10 @@ func protectionConfig(s *kafka.Snapshot, r ProtectRequest) (c Change, err error)
 		case unprotect == s.Observers.Exempt(topic): // already as requested
 		case unprotect:
 			c.Updates[key] = new("0")
-			c.note("set %s=0", key)
+			c.Note("set %s=0", key)
 		default:
 			c.Updates[key] = nil
-			c.note("delete %s", key)
+			c.Note("delete %s", key)
 		}
 	}
 	return c, nil

@@ -194,9 +194,9 @@ func (r *Reassignment) setPolicy(s *kafka.Snapshot, name string) error {
 	setDefault := advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: argument}}
 	switch {
 	case len(topics) == 0:
-	case len(s.MinimalBrokers()) > 0 && policy == kafka.UnderReplicated:
+	case !s.Features().Settings && policy == kafka.UnderReplicated:
 		return CheckFullPatch(s)
-	case len(s.MinimalBrokers()) > 0:
+	case !s.Features().Settings:
 		return advice.Refusef("observerPromotionPolicy %s differs from the policy of the cluster, which all topics share "+
 			"with the minimal profile; run %s first, or remove the field", name, setDefault)
 	case s.Observers.ZooKeeper:

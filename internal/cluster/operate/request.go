@@ -103,9 +103,9 @@ func CheckTopics(s *kafka.Snapshot, topics []string) error {
 	return nil
 }
 
-// checkRequest validates the request's topics. It refuses brokers and racks that are neither in the cluster nor on the
+// CheckRequest validates the request's topics. It refuses brokers and racks that are neither in the cluster nor on the
 // given observer list.
-func checkRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error {
+func CheckRequest(s *kafka.Snapshot, r Request, extra kafka.ObserverList) error {
 	if err := CheckTopics(s, r.Topics); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 		return Change{}, err
 	}
 
-	c := newChange()
+	c := NewChange()
 	for _, topic := range topics {
 		for _, setting := range settings {
 			if _, stored := s.Observers.Configs[setting.Key(topic)]; stored {
@@ -36,18 +36,18 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 	}
 
 	for _, key := range slices.Sorted(maps.Keys(c.Updates)) {
-		c.note("delete %q", key+"="+s.Observers.Configs[key])
+		c.Note("delete %q", key+"="+s.Observers.Configs[key])
 	}
 
 	if invalid {
 		for _, key := range s.IgnoredSettings {
 			c.Updates[key] = nil
-			c.note("delete %q", key)
+			c.Note("delete %q", key)
 		}
 	}
 
 	if len(c.Updates) == 0 {
-		c.note("nothing to delete")
+		c.Note("nothing to delete")
 	}
 
 	c.resolve(s, nil, Request{})
@@ -56,7 +56,7 @@ func PlanReset(s *kafka.Snapshot, topics []string, settings []kafka.Setting, inv
 		after := c.After.Of(topic).List
 		c.Edits = append(c.Edits, Edit{Topic: topic, Before: before.Value, After: after.Value})
 		if before.Stored && !after.Stored && s.Observers.UsesFile() {
-			c.note("No default list is stored, so the observer.ids files apply.")
+			c.Note("No default list is stored, so the observer.ids files apply.")
 		}
 	}
 	err := c.checkDemotionUnlessRepair(s)

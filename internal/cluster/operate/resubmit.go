@@ -53,7 +53,7 @@ func Resubmit(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, move
 	return safety.ApplyIf(ctx, client, plan, accepted, func(now *kafka.Snapshot) error {
 		for _, m := range moves {
 			if p, exists := health.Find(now, m.PartitionID); !exists || !slices.Equal(p.Target(), m.To) {
-				return fmt.Errorf("%s was reassigned by another client %w", m, errOutdated)
+				return fmt.Errorf("%s was reassigned by another client %w", m, ErrOutdated)
 			}
 		}
 		return nil

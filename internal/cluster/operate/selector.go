@@ -95,7 +95,7 @@ func (sel Selector) FindUnknown(partitions []kafka.PartitionID) (name, hint stri
 
 // ObservedBy returns the topics whose observer list includes a broker of the rack. It refuses if there are none.
 func ObservedBy(s *kafka.Snapshot, rack string) ([]string, error) {
-	if err := checkRequest(s, Request{Racks: []string{rack}}, kafka.ObserverList{}); err != nil {
+	if err := CheckRequest(s, Request{Racks: []string{rack}}, kafka.ObserverList{}); err != nil {
 		return nil, err
 	}
 

@@ -47,7 +47,7 @@ func UnlistWinners(s *kafka.Snapshot, p safety.Plan) (safety.Plan, error) {
 		requests[scope] = r
 	}
 
-	c := newChange()
+	c := NewChange()
 	for _, scope := range slices.Sorted(maps.Keys(requests)) {
 		if err := c.unlist(s, scope, requests[scope]); err != nil {
 			return p, err
@@ -71,7 +71,7 @@ func unlistByDefault(s *kafka.Snapshot, p safety.Plan, requests map[string]Reque
 		return nil
 	}
 
-	c := newChange()
+	c := NewChange()
 	var all Request
 	for topic, r := range requests {
 		if Inherits(s, topic) {

@@ -16,8 +16,8 @@ const (
 )
 
 // checkPermissionMissing ignores the ACLs on all topics if the operator has chosen the visible ones, and those suffice.
-func checkPermissionMissing(f *facts) *Finding {
-	s := f.snapshot
+func checkPermissionMissing(f *Facts) *Finding {
+	s := f.Snapshot
 	missing := s.DeniedReads()
 	if !s.Visibility.Accepted || len(s.Missing) > 0 {
 		missing = slices.Concat(s.Visibility.Missing, missing)
@@ -26,34 +26,34 @@ func checkPermissionMissing(f *facts) *Finding {
 		return nil
 	}
 	finding := &Finding{Advice: kafka.GrantSteps(missing, s.Login)}
-	return finding.explain("This principal lacks %s. A DENY rule overrides any grant.", kafka.DescribePermissions(missing))
+	return finding.Explain("This principal lacks %s. A DENY rule overrides any grant.", kafka.DescribePermissions(missing))
 }
 
-func checkTopicsHidden(f *facts) *Finding {
-	v := f.snapshot.Visibility
+func checkTopicsHidden(f *Facts) *Finding {
+	v := f.Snapshot.Visibility
 	if !v.Partial || v.Accepted {
 		return nil
 	}
-	finding := &Finding{title: viewPartial, Summary: "topics may be hidden from this principal"}
-	finding.explain("Kafka omits the topics that a principal may not describe, so their state is unknown.")
+	finding := &Finding{Title: viewPartial, Summary: "topics may be hidden from this principal"}
+	finding.Explain("Kafka omits the topics that a principal may not describe, so their state is unknown.")
 	if len(v.Missing) == 0 {
 		finding.Summary = "topics are hidden from this principal"
-		finding.explain("%s.", kafka.HowToFindHidden)
+		finding.Explain("%s.", kafka.HowToFindHidden)
 	}
-	return finding.explain("To work with the others, add --visible-topics-only.")
+	return finding.Explain("To work with the others, add --visible-topics-only.")
 }
 
-func checkTopicsExcluded(f *facts) *Finding {
-	if v := f.snapshot.Visibility; !v.Partial || !v.Accepted {
+func checkTopicsExcluded(f *Facts) *Finding {
+	if v := f.Snapshot.Visibility; !v.Partial || !v.Accepted {
 		return nil
 	}
-	return new(Finding).explain("This covers only the %s that this principal may describe.",
-		textutil.Count(len(f.snapshot.Topics), "topic"))
+	return new(Finding).Explain("This covers only the %s that this principal may describe.",
+		textutil.Count(len(f.Snapshot.Topics), "topic"))
 }
 
-func checkLogsUnread(f *facts) *Finding {
+func checkLogsUnread(f *Facts) *Finding {
 	var names []string
-	for _, t := range f.snapshot.Topics {
+	for _, t := range f.Snapshot.Topics {
 		if t.Unreadable {
 			names = append(names, t.Name)
 		}

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -16,83 +15,60 @@ import (
 	"observer-patch/internal/textutil"
 )
 
-func checkDrainOpen(f *facts) *Finding {
+func checkDrainOpen(f *Facts) *Finding {
 	undrained := lo.FromPtr(f.Drift).Undrained
 	if len(undrained) == 0 {
 		return nil
 	}
 
-	finding := (&Finding{Nodes: undrained}).explain("%s replicas. To keep them there, run drain with --cancel.",
-		subject("Drained broker", undrained, "still has", "still have"))
+	finding := (&Finding{Nodes: undrained}).Explain("%s replicas. To keep them there, run drain with --cancel.",
+		Subject("Drained broker", undrained, "still has", "still have"))
 	runs := lo.Filter(lo.FromPtr(f.planner.Drain).Runs, func(r layout.Run, _ int) bool {
 		return lo.Some(r.Brokers, undrained)
 	})
 	var refusal error
 	for _, run := range append(runs, layout.Run{Brokers: undrained}) {
 		request := operate.DrainRequest{Brokers: run.Brokers, To: run.To}
-		_, refusal = operate.PlanDrain(f.snapshot, request)
+		_, refusal = operate.PlanDrain(f.Snapshot, request)
 		if refusal == nil {
-			return finding.advise(advice.Drain, request.Step().Targets, advice.Forecast{Effect: advice.FinishesDrain})
+			return finding.Advise(advice.Drain, request.Step().Targets, advice.Forecast{Effect: advice.FinishesDrain})
 		}
 	}
 
 	if f.planner.Default != nil {
 		targets := f.topicsToProtect()
 		request := operate.ProtectRequest{Topics: operate.TopicSelection{Ignored: targets.IgnoredTopics}}
-		plan, err := operate.PlanProtection(f.snapshot, request)
+		plan, err := operate.PlanProtection(f.Snapshot, request)
 		if err == nil && slices.ContainsFunc(plan.Moves, func(m operate.Move) bool { return lo.Some(m.From, undrained) }) {
-			return finding.advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
+			return finding.Advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
 		}
 	}
-	return finding.explain("The drain cannot finish: %s.", refusal)
+	return finding.Explain("The drain cannot finish: %s.", refusal)
 }
 
-// checkStandbySiteLeads finds the roles that a failover has left. The failback precedes other advice on placement,
-// which would fit the replicas to those roles.
-func checkStandbySiteLeads(f *facts) *Finding {
-	if !f.needsFailback || f.switchover != nil {
+func checkPromotionOpen(f *Facts) *Finding {
+	if len(f.promotions.Policies) == 0 || f.Extension.NeedsFailback {
 		return nil
 	}
 
-	var finding *Finding
-	if ids := operate.TemporaryObservers(f.snapshot); len(ids) > 0 {
-		finding = (&Finding{}).explain("%s only until the failback.",
-			subject("Broker", ids, "is an observer", "are observers"))
-	}
-	if f.Recovery != nil { // the recovery comes first
-		return finding
-	}
-
-	finding = cmp.Or(finding, &Finding{})
-	finding.Advice = []advice.Step{advice.FailbackStep()}
-	return finding.explain(
-		"The brokers still have the roles that a failover gave them. To keep these roles for good, run %s.",
-		f.snapshot.Observers.ForgetStep("failback"))
-}
-
-func checkPromotionOpen(f *facts) *Finding {
-	if len(f.promotions.Policies) == 0 || f.needsFailback {
-		return nil
-	}
-
-	finding := (&Finding{}).explain("Watch has turned automatic promotion on, and turns it off again after the " +
+	finding := (&Finding{}).Explain("Watch has turned automatic promotion on, and turns it off again after the " +
 		"outage and its cooldown.")
 	for _, scope := range f.promotions.Policies {
 		set := func(policy string) advice.Step {
 			topics := lo.Without([]string{scope}, kafka.ClusterDefault)
 			return advice.Step{Kind: advice.SetPolicy, Targets: advice.Targets{Policy: policy, Topics: topics}}
 		}
-		finding.advise(advice.SetPolicy, set("off").Targets, advice.Forecast{Condition: advice.IfWatchStopped})
-		finding.explain("To keep it on, run %s.", set("on"))
+		finding.Advise(advice.SetPolicy, set("off").Targets, advice.Forecast{Condition: advice.IfWatchStopped})
+		finding.Explain("To keep it on, run %s.", set("on"))
 	}
 	return finding
 }
 
 // checkRackNotListed looks for a mistyped broker.rack when observers are missing. It reports a broker that is alone in
 // its rack, and that has an observer's position at the end of its assignments.
-func checkRackNotListed(f *facts) *Finding {
-	listed := f.snapshot.Observers.Union().Racks
-	observersAreMissing := lo.FromPtr(f.Drift).Unmet != "" || !lo.Every(f.snapshot.Racks(), listed)
+func checkRackNotListed(f *Facts) *Finding {
+	listed := f.Snapshot.Observers.Union().Racks
+	observersAreMissing := lo.FromPtr(f.Drift).Unmet != "" || !lo.Every(f.Snapshot.Racks(), listed)
 	if len(listed) == 0 || !observersAreMissing || len(f.offline()) > 0 {
 		return nil
 	}
@@ -100,16 +76,16 @@ func checkRackNotListed(f *facts) *Finding {
 	finding := &Finding{}
 	for _, rack := range f.Racks {
 		id := rack.Brokers[0]
-		if len(rack.Brokers) == 1 && f.byID[id].InSync > 0 && !f.byID[id].Observer && f.isPlacedLikeObserver(id) {
+		if len(rack.Brokers) == 1 && f.ByID[id].InSync > 0 && !f.ByID[id].Observer && f.isPlacedLikeObserver(id) {
 			finding.Nodes = append(finding.Nodes, id)
-			finding.explain("Broker %d is in rack %q, so it is not an observer, and writes wait for it. "+
+			finding.Explain("Broker %d is in rack %q, so it is not an observer, and writes wait for it. "+
 				"If it should be one, correct its broker.rack, or demote it if you have promoted it.", id, rack.Rack)
 		}
 	}
 	return ifExplained(finding)
 }
 
-func checkUnprotected(f *facts) *Finding {
+func checkUnprotected(f *Facts) *Finding {
 	n := f.Protection.Unprotected
 	if n == 0 {
 		return nil
@@ -119,8 +95,8 @@ func checkUnprotected(f *facts) *Finding {
 	finding := &Finding{Topics: topics, Summary: fraction(n, f.Partitions) + plural(n, " has", " have") + " no observer"}
 	cordoned := cordonedObservers(f)
 	if len(cordoned) > 0 {
-		finding.explain("%s cordoned (%s), so new partitions get no observer.",
-			subject("Observer", cordoned, "is", "are"), kafka.CordonedKey)
+		finding.Explain("%s cordoned (%s), so new partitions get no observer.",
+			Subject("Observer", cordoned, "is", "are"), kafka.CordonedKey)
 	}
 
 	finding.Advice = demoteFormerObservers(f)
@@ -129,20 +105,20 @@ func checkUnprotected(f *facts) *Finding {
 	}
 	switch unlisted := slices.DeleteFunc(slices.Clone(topics), f.listsBroker); {
 	case len(unlisted) > 0:
-		return finding.advise(chooseObservers(f, unlisted))
+		return finding.Advise(chooseObservers(f, unlisted))
 	case len(cordoned) > 0: // protect could not add a replica there
-		return finding.advise(advice.Uncordon, onBrokers(cordoned...), advice.Forecast{Effect: advice.AcceptsReplicas})
+		return finding.Advise(advice.Uncordon, onBrokers(cordoned...), advice.Forecast{Effect: advice.AcceptsReplicas})
 	}
-	return finding.advise(advice.Protect, f.topicsToProtect(), advice.Forecast{GainObserver: n})
+	return finding.Advise(advice.Protect, f.topicsToProtect(), advice.Forecast{GainObserver: n})
 }
 
 // cordonedObservers finds the unprotected topics whose online observer brokers are all cordoned, and returns these
 // brokers.
-func cordonedObservers(f *facts) []int32 {
+func cordonedObservers(f *Facts) []int32 {
 	var cordoned []int32
 	for _, topic := range f.Protection.UnprotectedTopics {
-		listed := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && f.snapshot.Listed(topic, b.ID) })
-		if lo.EveryBy(listed, func(id int32) bool { return f.snapshot.States[id].Cordoned }) {
+		listed := f.Snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && f.Snapshot.Listed(topic, b.ID) })
+		if lo.EveryBy(listed, func(id int32) bool { return f.Snapshot.States[id].Cordoned }) {
 			cordoned = sortedUnion(cordoned, listed)
 		}
 	}
@@ -151,30 +127,30 @@ func cordonedObservers(f *facts) []int32 {
 
 // chooseObservers returns advice on which brokers to make the observers of the given topics, whose observer lists
 // include no broker. Either these topics never had an observer, or a promotion was not undone.
-func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, advice.Forecast) {
+func chooseObservers(f *Facts, topics []string) (advice.Kind, advice.Targets, advice.Forecast) {
 	if f.listsBroker(kafka.ClusterDefault) {
-		defaults := f.snapshot.Observers.Of(kafka.ClusterDefault).List.Value
+		defaults := f.Snapshot.Observers.Of(kafka.ClusterDefault).List.Value
 		targets := advice.Targets{Brokers: defaults.IDs, Racks: defaults.Racks, Topics: topics}
 		return advice.Demote, targets, advice.Forecast{Effect: advice.RelistsObservers}
 	}
 
 	// A new default list does not help the topics with their own lists. If they need it, they get it in the next round.
 	selected := f.topicsToProtect()
-	hasOwnList := func(p health.Partition) bool { return f.snapshot.Observers.Own(p.Topic.Name).List.Stored }
+	hasOwnList := func(p health.Partition) bool { return f.Snapshot.Observers.Own(p.Topic.Name).List.Stored }
 	selected.IgnoredTopics = append(selected.IgnoredTopics, f.topicsWhere(hasOwnList)...)
 
-	candidates := operate.ObserverCandidates(f.snapshot)
+	candidates := operate.ObserverCandidates(f.Snapshot)
 	protects := advice.Forecast{GainObserver: f.Protection.Unprotected}
 	// Prefer brokers that are already observers of other topics. They may have no replica of these topics yet, so advise
 	// the protect command, which adds replicas. The demote command would only change their role.
-	if observing := lo.Filter(candidates, func(id int32, _ int) bool { return f.byID[id].Observer }); len(observing) > 0 {
+	if observing := lo.Filter(candidates, func(id int32, _ int) bool { return f.ByID[id].Observer }); len(observing) > 0 {
 		selected.Brokers = slices.Sorted(slices.Values(observing))
 		return advice.Protect, selected, protects
 	}
 	// A candidate that already has replicas is probably a promoted observer, if the list has been emptied.
-	mayBePromoted := len(candidates) > 0 && f.byID[candidates[len(candidates)-1]].Replicas > 0 &&
-		f.snapshot.Observers.HasList(kafka.ClusterDefault)
-	if targets, found := operate.StandbyRack(f.snapshot); found && !mayBePromoted {
+	mayBePromoted := len(candidates) > 0 && f.ByID[candidates[len(candidates)-1]].Replicas > 0 &&
+		f.Snapshot.Observers.HasList(kafka.ClusterDefault)
+	if targets, found := operate.StandbyRack(f.Snapshot); found && !mayBePromoted {
 		targets.IgnoredTopics = selected.IgnoredTopics
 		return advice.Protect, targets, protects
 	}
@@ -187,8 +163,8 @@ func chooseObservers(f *facts, topics []string) (advice.Kind, advice.Targets, ad
 // demoteFormerObservers advises demoting the brokers that an operator seems to have removed from the default list. The
 // protect command puts observers last, so in the partitions that it has shaped, they mostly follow the full replicas.
 // Other partitions show nothing, because Kafka places a promoted broker like any other.
-func demoteFormerObservers(f *facts) []advice.Step {
-	s := f.snapshot
+func demoteFormerObservers(f *Facts) []advice.Step {
+	s := f.Snapshot
 	if f.planner == nil || !s.Observers.HasList(kafka.ClusterDefault) {
 		return nil
 	}
@@ -221,7 +197,7 @@ func demoteFormerObservers(f *facts) []advice.Step {
 	return []advice.Step{{Kind: advice.Demote, Targets: onBrokers(promoted...), Forecast: forecast}}
 }
 
-func checkReplicasMissing(f *facts) *Finding {
+func checkReplicasMissing(f *Facts) *Finding {
 	if f.Drift == nil || f.Drift.Short == 0 {
 		return nil
 	}
@@ -235,9 +211,9 @@ func checkReplicasMissing(f *facts) *Finding {
 	return &Finding{Summary: countOf(f.Drift.Short, "has", "have") + " fewer " + missing + " than the layout"}
 }
 
-func checkLayoutDrift(f *facts) *Finding {
+func checkLayoutDrift(f *Facts) *Finding {
 	drift := lo.FromPtr(f.Drift)
-	if len(drift.Topics) == 0 || len(f.election.StillUnlisted(f.snapshot)) > 0 { // checkElectionOpen reports that
+	if len(drift.Topics) == 0 || len(f.election.StillUnlisted(f.Snapshot)) > 0 { // checkElectionOpen reports that
 		return nil
 	}
 
@@ -252,28 +228,28 @@ func checkLayoutDrift(f *facts) *Finding {
 		kinds = append(kinds, number(drift.Misplaced)+" with too many replicas, or in the wrong racks")
 	}
 	finding := &Finding{Topics: drift.Topics, Partitions: drift.Partitions}
-	finding.explain("Drift from the layout in %s: %s.", textutil.JoinFirst(drift.Partitions), strings.Join(kinds, "; "))
+	finding.Explain("Drift from the layout in %s: %s.", textutil.JoinFirst(drift.Partitions), strings.Join(kinds, "; "))
 	if drift.Unmet != "" {
 		finding.Advice = undoPromotion(f, drift.Topics)
 		if len(finding.Advice) > 0 {
-			return finding.explain("%s in place of an observer.",
-				subject("Broker", finding.Advice[0].Targets.Brokers, "has a full replica", "have full replicas"))
+			return finding.Explain("%s in place of an observer.",
+				Subject("Broker", finding.Advice[0].Targets.Brokers, "has a full replica", "have full replicas"))
 		}
 		finding.Advice = undoDemotion(f, drift.Topics)
-		return finding.explain("The layout cannot be restored: %s. 'protect --replicas N --count N' changes it.", drift.Unmet)
+		return finding.Explain("The layout cannot be restored: %s. 'protect --replicas N --count N' changes it.", drift.Unmet)
 	}
 
 	targets := advice.Targets{Topics: drift.Topics}
 	if f.planner.Default != nil { // the operator has used --all before
 		targets = f.topicsToProtect()
 	}
-	return finding.advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
+	return finding.Advise(advice.Protect, targets, advice.Forecast{Effect: advice.RestoresLayout})
 }
 
 // undoDemotion advises promoting the brokers on the default list that are observers in place of full replicas. It
 // advises nothing unless the original observers are still listed, because the operator may be moving to their site.
-func undoDemotion(f *facts, topics []string) []advice.Step {
-	s := f.snapshot
+func undoDemotion(f *Facts, topics []string) []advice.Step {
+	s := f.Snapshot
 	var demoted []int32
 	for _, topic := range topics {
 		t := s.Topic(topic)
@@ -304,18 +280,18 @@ func undoDemotion(f *facts, topics []string) []advice.Step {
 
 // undoPromotion advises demoting a broker that is a full replica in place of an observer, as after the promotion of one
 // of two observers.
-func undoPromotion(f *facts, topics []string) []advice.Step {
+func undoPromotion(f *Facts, topics []string) []advice.Step {
 	for _, topic := range topics {
-		t := f.snapshot.Topic(topic)
+		t := f.Snapshot.Topic(topic)
 		observers := f.planner.ShapeOf(t).Counts().Observers
 		// Kafka has placed the later partitions, so their replicas show nothing.
-		for _, p := range health.PartitionsOf(f.snapshot, t)[:f.planner.Shaped(t)] {
+		for _, p := range health.PartitionsOf(f.Snapshot, t)[:f.planner.Shaped(t)] {
 			broker, found := f.planner.PromotedReplica(p)
 			if !found || lo.CountBy(p.Replicas, p.Lists) >= observers {
 				continue
 			}
 			targets := onBrokers(broker)
-			if f.snapshot.Observers.Own(topic).List.Stored {
+			if f.Snapshot.Observers.Own(topic).List.Stored {
 				targets.Topics = []string{topic}
 			}
 			forecast := advice.Forecast{Condition: advice.IfMeantToObserve}
@@ -327,22 +303,22 @@ func undoPromotion(f *facts, topics []string) []advice.Step {
 
 // checkNoSpareReplica finds partitions that have observers and exactly min.insync.replicas full replicas. A "spare" is
 // a full replica beyond that minimum, which lets a broker restart without failing writes.
-func checkNoSpareReplica(f *facts) *Finding {
-	finding := aboutPartitions(f.partitionsWhere(health.Partition.HasNoSpareReplica),
+func checkNoSpareReplica(f *Facts) *Finding {
+	finding := aboutPartitions(f.PartitionsWhere(health.Partition.HasNoSpareReplica),
 		"A restart makes writes to %s fail, because there is no spare full replica.")
 	switch {
 	case finding == nil:
 		return nil
 	case slices.ContainsFunc(f.topicsWhere(health.Partition.HasNoSpareReplica), f.canAddSpareTo):
-		return finding.advise(advice.Protect, f.topicsToProtect(), advice.Forecast{Effect: advice.AddsSpareReplicas})
+		return finding.Advise(advice.Protect, f.topicsToProtect(), advice.Forecast{Effect: advice.AddsSpareReplicas})
 	}
-	return finding.explain("Add a broker and run %s, or use %s during maintenance.",
+	return finding.Explain("Add a broker and run %s, or use %s during maintenance.",
 		advice.Step{Kind: advice.Protect}, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor(nil)})
 }
 
-func checkOneFullReplica(f *facts) *Finding {
+func checkOneFullReplica(f *Facts) *Finding {
 	match := func(p health.Partition) bool { return p.HasOneFullReplica() && !f.exempt(p) }
-	finding := aboutPartitions(f.partitionsWhere(match),
+	finding := aboutPartitions(f.PartitionsWhere(match),
 		"Only one broker acknowledges the writes to %s. If it fails, an unclean election is needed.")
 	if finding == nil {
 		return nil
@@ -351,9 +327,9 @@ func checkOneFullReplica(f *facts) *Finding {
 	finding.Summary = countOf(len(finding.Partitions), "has", "have") + " only one full replica"
 	// Give no advice if a failover has lowered min.insync.replicas. Finishing the recovery restores that setting,
 	// so that writes need more than one broker again.
-	if len(lo.FromPtr(f.Recovery).MinISR) > 0 {
+	if f.Extension.LowersMinISR {
 		return finding
 	}
-	return finding.advise(advice.SetPolicy, f.alwaysFor(f.topicsWhere(match)),
+	return finding.Advise(advice.SetPolicy, f.alwaysFor(f.topicsWhere(match)),
 		advice.Forecast{Effect: advice.ObserversStayInSync})
 }

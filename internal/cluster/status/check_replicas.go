@@ -16,69 +16,69 @@ import (
 
 // checkOwnThrottle finds a throttle that this tool has set, while Kafka reports no reassignment. The throttle is either
 // a leftover, or limits a new observer that is still catching up.
-func checkOwnThrottle(f *facts) *Finding {
+func checkOwnThrottle(f *Facts) *Finding {
 	// The advice is 'reassign --cancel', which also cancels reassignments. Report nothing if a reassignment is running, or
 	// if the snapshot is too incomplete to rule that out.
-	if !slices.ContainsFunc(f.snapshot.Topics, kafka.Topic.HasOwnThrottle) ||
-		len(f.snapshot.Missing) > 0 || len(f.topicsWhere(health.Partition.IsReassigning)) > 0 {
+	if !slices.ContainsFunc(f.Snapshot.Topics, kafka.Topic.HasOwnThrottle) ||
+		len(f.Snapshot.Missing) > 0 || len(f.topicsWhere(health.Partition.IsReassigning)) > 0 {
 		return nil
 	}
 
 	finding := &Finding{Summary: "a replication throttle from observerctl is still set"}
 	if len(f.topicsWhere(hasThrottledCopy)) > 0 {
-		return finding.advise(advice.CancelReassignment, advice.Targets{Unthrottled: true},
+		return finding.Advise(advice.CancelReassignment, advice.Targets{Unthrottled: true},
 			advice.Forecast{Condition: advice.IfCopyTooSlow})
 	}
-	return finding.advise(advice.CancelReassignment, advice.Targets{}, advice.Forecast{Effect: advice.RemovesOwnThrottle})
+	return finding.Advise(advice.CancelReassignment, advice.Targets{}, advice.Forecast{Effect: advice.RemovesOwnThrottle})
 }
 
-func checkLogDirectoryFailed(f *facts) *Finding {
+func checkLogDirectoryFailed(f *Facts) *Finding {
 	finding := describeFaults(f.faultsWhere(hasFailedDirectory))
 	finding.Summary = "a log directory has failed"
-	finding.Advice = f.restartSteps(finding.Nodes, advice.AfterDirectoryRepair)
+	finding.Advice = f.RestartSteps(finding.Nodes, advice.AfterDirectoryRepair)
 	return ifExplained(finding)
 }
 
-func checkUnderReplicated(f *facts) *Finding {
+func checkUnderReplicated(f *Facts) *Finding {
 	if f.UnderReplicated == 0 {
 		return nil
 	}
 	summary := countOf(f.UnderReplicated, "is", "are") + " under-replicated"
-	return &Finding{Partitions: f.partitionsWhere(isUnderReplicated), Summary: summary}
+	return &Finding{Partitions: f.PartitionsWhere(isUnderReplicated), Summary: summary}
 }
 
-func checkFollowerBehind(f *facts) *Finding {
+func checkFollowerBehind(f *Facts) *Finding {
 	return replicasBehind(f, func(r fault) bool { return !r.observer && !r.copying })
 }
 
-func checkFollowerCopying(f *facts) *Finding {
+func checkFollowerCopying(f *Facts) *Finding {
 	return replicasBehind(f, func(r fault) bool { return !r.observer && r.copying })
 }
 
-func checkObserverBehind(f *facts) *Finding {
+func checkObserverBehind(f *Facts) *Finding {
 	return replicasBehind(f, func(r fault) bool { return r.observer && !r.copying })
 }
 
-func checkObserverCopying(f *facts) *Finding {
+func checkObserverCopying(f *Facts) *Finding {
 	return replicasBehind(f, func(r fault) bool { return r.observer && r.copying })
 }
 
 // replicasBehind reports the matching replicas that lag, have stalled, or have yet to join the ISR.
-func replicasBehind(f *facts, match func(fault) bool) *Finding {
+func replicasBehind(f *Facts, match func(fault) bool) *Finding {
 	faults := f.faultsWhere(func(r fault) bool { return r.Condition.Redundant() && match(r) })
 	if len(faults) == 0 {
 		return nil
 	}
 
 	finding := describeFaults(faults)
-	finding.Summary = subject(roleName[faults[0].observer], finding.Nodes, "is", "are") + " not caught up"
+	finding.Summary = Subject(roleName[faults[0].observer], finding.Nodes, "is", "are") + " not caught up"
 	lacksRecords := func(r fault) bool { return r.observer && r.Lag.Value > 0 }
 	if f.ObserverLag.MaxMs.Known && slices.ContainsFunc(faults, lacksRecords) {
-		finding.explain("The RPO counts only the most up-to-date remote copy of each partition.")
+		finding.Explain("The RPO counts only the most up-to-date remote copy of each partition.")
 	}
 	isSlowObserver := func(r fault) bool { return r.observer && r.Condition == health.Lagging && r.Cause == "" }
 	if slices.ContainsFunc(faults, isSlowObserver) {
-		finding.Details = append(finding.Details, health.BufferWarnings(f.snapshot)...)
+		finding.Details = append(finding.Details, health.BufferWarnings(f.Snapshot)...)
 	}
 
 	var throttled []string
@@ -88,28 +88,28 @@ func replicasBehind(f *facts, match func(fault) bool) *Finding {
 		}
 	}
 	if len(throttled) > 0 {
-		finding.advise(advice.RemoveThrottle, advice.Targets{Topics: throttled},
+		finding.Advise(advice.RemoveThrottle, advice.Targets{Topics: throttled},
 			advice.Forecast{Effect: advice.RemovesForeignThrottle})
 	}
 	isKeptOut := func(r fault) bool { return r.Condition == health.CaughtUp }
-	o := &f.snapshot.Observers
+	o := &f.Snapshot.Observers
 	if !o.ListOf(kafka.ClusterDefault).Stored && !o.ZooKeeper && slices.ContainsFunc(faults, isKeptOut) {
-		finding.explain("A controller keeps the brokers in its own observer.ids file out of the ISRs.")
-		finding.advise(advice.CheckControllerFiles, advice.Targets{}, advice.Forecast{Effect: advice.AdmitsPromoted})
+		finding.Explain("A controller keeps the brokers in its own observer.ids file out of the ISRs.")
+		finding.Advise(advice.CheckControllerFiles, advice.Targets{}, advice.Forecast{Effect: advice.AdmitsPromoted})
 	}
 	stalled := lo.Without(f.stalledBrokers(faults), brokersOf(f.faultsWhere(hasFailedDirectory))...)
-	finding.Advice = append(finding.Advice, f.restartSteps(stalled, advice.IfStillStalled)...)
-	return finding.advise(advice.Lag, advice.Targets{}, advice.Forecast{Effect: advice.ShowsProgress})
+	finding.Advice = append(finding.Advice, f.RestartSteps(stalled, advice.IfStillStalled)...)
+	return finding.Advise(advice.Lag, advice.Targets{}, advice.Forecast{Effect: advice.ShowsProgress})
 }
 
-func checkRetentionShorter(f *facts) *Finding {
+func checkRetentionShorter(f *Facts) *Finding {
 	return ifExplained(f.describeShortRetention(health.Partition.ShortRetention))
 }
 
 // describeShortRetention describes the shortfalls that find returns, and advises the settings that remove them.
-func (f *facts) describeShortRetention(find func(p health.Partition, broker int32) (health.Shortfall, bool)) *Finding {
+func (f *Facts) describeShortRetention(find func(p health.Partition, broker int32) (health.Shortfall, bool)) *Finding {
 	var shortfalls []health.Shortfall
-	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
+	brokers, names := f.ReplicasWhere(func(p health.Partition, id int32) bool {
 		shortfall, found := find(p, id)
 		if found && !slices.ContainsFunc(shortfalls, func(s health.Shortfall) bool { return s.Broker == id }) {
 			shortfalls = append(shortfalls, shortfall)
@@ -121,46 +121,42 @@ func (f *facts) describeShortRetention(find func(p health.Partition, broker int3
 		return finding
 	}
 
-	finding.Summary = subject("broker", brokers, "has", "have") + " a shorter retention"
+	finding.Summary = Subject("broker", brokers, "has", "have") + " a shorter retention"
 	for i, shortfall := range shortfalls {
-		finding.explain("%s", sentence(shortfall.String()))
+		finding.Explain("%s", sentence(shortfall.String()))
 		// Two brokers can each keep less than the other. Changing both at once could exchange their settings.
 		if !slices.ContainsFunc(shortfalls[:i], func(s health.Shortfall) bool { return s.Broker == shortfall.Other }) {
-			finding.Advice = append(finding.Advice, operate.RetentionStep(f.snapshot, shortfall))
+			finding.Advice = append(finding.Advice, operate.RetentionStep(f.Snapshot, shortfall))
 		}
 	}
-	return finding.explain("If such a broker leads %s, the other replicas can lose the records that it has deleted.",
+	return finding.Explain("If such a broker leads %s, the other replicas can lose the records that it has deleted.",
 		textutil.JoinFirst(names))
 }
 
-func checkReplicaStartsLate(f *facts) *Finding {
+func checkReplicaStartsLate(f *Facts) *Finding {
 	return ifExplained(f.describeLateStart(func(p health.Partition, id int32) bool {
 		return p.HasLeader() && p.Log(id).StartsLate && !p.Log(id).Incomplete
 	}))
 }
 
 // describeLateStart describes the matching replicas as starting late, and says how to copy them again.
-func (f *facts) describeLateStart(match func(p health.Partition, broker int32) bool) *Finding {
-	brokers, names := f.replicasWhere(match)
+func (f *Facts) describeLateStart(match func(p health.Partition, broker int32) bool) *Finding {
+	brokers, names := f.ReplicasWhere(match)
 	finding := &Finding{Nodes: brokers, Partitions: names}
 	if len(brokers) == 0 {
 		return finding
 	}
 
-	remedy := "run 'observerctl salvage TOPIC'"
-	if f.minimal {
-		remedy = "stop such a broker, delete its directory of the partition, and start it"
-	}
-	finding.Summary = subject("broker", brokers, "lacks", "lack") + " old records"
-	return finding.explain("%s", advice.LateStartRisk(textutil.JoinFirst(names), textutil.Brokers(brokers))).
-		explain("That happens if the retention is shorter there, or was for a while. To copy the records again, %s. "+
-			"If you do not need them, delete them with kafka-delete-records.sh.", remedy)
+	finding.Summary = Subject("broker", brokers, "lacks", "lack") + " old records"
+	return finding.Explain("%s", advice.LateStartRisk(textutil.JoinFirst(names), textutil.Brokers(brokers))).
+		Explain("That happens if the retention is shorter there, or was for a while. To copy the records again, %s. "+
+			"If you do not need them, delete them with kafka-delete-records.sh.", f.advisor.Rebuild)
 }
 
-func checkReplicaUnreadable(f *facts) *Finding {
+func checkReplicaUnreadable(f *Facts) *Finding {
 	faults := f.faultsWhere(func(r fault) bool { return r.Condition == health.Unknown })
 	// The ISR shows that a follower keeps up, but not that it has the oldest records.
-	for p := range health.Partitions(f.snapshot) {
+	for p := range health.Partitions(f.Snapshot) {
 		for _, log := range p.Logs {
 			isStartUnknown := log.Problem != "" && !log.Start.Known
 			if isStartUnknown && p.Replica(log.Broker).Condition == health.InSync && p.Log(p.Leader).Problem == "" {
@@ -175,88 +171,88 @@ func checkReplicaUnreadable(f *facts) *Finding {
 	}
 	slices.SortStableFunc(faults, func(a, b fault) int { return cmp.Compare(a.broker, b.broker) })
 	finding := describeFaults(faults)
-	return ifExplained(finding.advise(advice.Lag, advice.Targets{}, advice.Forecast{Effect: advice.ShowsProgress}))
+	return ifExplained(finding.Advise(advice.Lag, advice.Targets{}, advice.Forecast{Effect: advice.ShowsProgress}))
 }
 
-func checkMaxLagNear(f *facts) *Finding {
-	names := f.partitionsWhere(isNearMaxLag)
+func checkMaxLagNear(f *Facts) *Finding {
+	names := f.PartitionsWhere(isNearMaxLag)
 	finding := &Finding{Summary: "no remote copy keeps up with observer.max.lag.ms"}
 	finding.explainPartitions(names, "Writes will stop on %s, unless a remote copy catches up within observer.max.lag.ms.")
 	return ifExplained(finding)
 }
 
 // checkObserverInISR explains why writes wait for observers.
-func checkObserverInISR(f *facts) *Finding {
+func checkObserverInISR(f *Facts) *Finding {
 	if !slices.ContainsFunc(f.Brokers, func(b Broker) bool { return b.Observer && b.InSync > 0 }) {
 		return nil
 	}
 
-	needed, incomplete := f.replicasWhere(func(p health.Partition, id int32) bool {
-		return p.InISR(id) && p.IsObserver(id) && f.byID[id].Alive && !p.AlwaysPromotes() && p.NeedsObservers()
+	needed, incomplete := f.ReplicasWhere(func(p health.Partition, id int32) bool {
+		return p.InISR(id) && p.IsObserver(id) && f.ByID[id].Alive && !p.AlwaysPromotes() && p.NeedsObservers()
 	})
-	o := &f.snapshot.Observers
-	surplus, complete := f.replicasWhere(func(p health.Partition, id int32) bool {
+	o := &f.Snapshot.Observers
+	surplus, complete := f.ReplicasWhere(func(p health.Partition, id int32) bool {
 		return p.IsSurplus(id) && (!o.UsesFile() || slices.Contains(o.Files[p.Leader].IDs, id)) // the leader decides
 	})
 	finding := &Finding{Nodes: sortedUnion(needed, surplus), Partitions: slices.Concat(incomplete, complete)}
 	if len(needed) > 0 {
-		finding.explain("%s missing in-sync replicas of %s.",
-			subject("Observer", needed, "replaces", "replace"), partitions(len(incomplete)))
+		finding.Explain("%s missing in-sync replicas of %s.",
+			Subject("Observer", needed, "replaces", "replace"), partitions(len(incomplete)))
 	}
 	// An unneeded observer in the ISR is harmless. Do not mention it while there are lost records to report.
-	if len(surplus) > 0 && !f.hasDiverged() {
-		finding.explain("%s no longer needed in the ISR, and will leave it within replica.lag.time.max.ms.",
-			subject("Observer", surplus, "is", "are"))
+	if len(surplus) > 0 && !f.HasDiverged() {
+		finding.Explain("%s no longer needed in the ISR, and will leave it within replica.lag.time.max.ms.",
+			Subject("Observer", surplus, "is", "are"))
 	}
 
 	byPolicy := func(p health.Partition) bool {
 		return p.AlwaysPromotes() && p.HasObserver() && !p.HasTooFewFullReplicas()
 	}
-	finding.explainPartitions(f.partitionsWhere(byPolicy),
+	finding.explainPartitions(f.PartitionsWhere(byPolicy),
 		"acks=all waits for the observers of %s: the promotion policy is always.")
 	tooFewFull := func(p health.Partition) bool { return p.HasTooFewFullReplicas() && p.HasObserver() }
-	finding.explainPartitions(f.partitionsWhere(tooFewFull),
+	finding.explainPartitions(f.PartitionsWhere(tooFewFull),
 		"acks=all waits for the observers of %s: there are fewer full replicas than min.insync.replicas.")
 	onlyObservers := func(p health.Partition) bool { return p.HasLeader() && p.IsPrimaryCopy(p.Leader) }
-	finding.explainPartitions(f.partitionsWhere(onlyObservers),
+	finding.explainPartitions(f.PartitionsWhere(onlyObservers),
 		"Only observers are in the ISR of %s, so no other replica is known to have the latest records.")
 	return ifExplained(finding)
 }
 
 // checkProtectionUnknown reports partitions that lack a healthy observer for an unknown reason. Without this finding,
 // the cluster would be reported as OK.
-func checkProtectionUnknown(f *facts) *Finding {
+func checkProtectionUnknown(f *Facts) *Finding {
 	isExplained := slices.ContainsFunc(f.faults, func(r fault) bool { return r.observer }) ||
-		len(f.offline())+len(f.unresponsive()) > 0 || f.UnderReplicated > 0 || f.Writable < f.Partitions
+		len(f.offline())+len(f.Unresponsive()) > 0 || f.UnderReplicated > 0 || f.Writable < f.Partitions
 	if f.Protection.Impaired == 0 || isExplained {
 		return nil
 	}
-	names := f.partitionsWhere(func(p health.Partition) bool { return p.Protection() == health.Impaired })
+	names := f.PartitionsWhere(func(p health.Partition) bool { return p.Protection() == health.Impaired })
 	return aboutPartitions(names, "No observer of %s is known to be healthy.")
 }
 
-func checkReplicasMoving(f *facts) *Finding {
+func checkReplicasMoving(f *Facts) *Finding {
 	finding := &Finding{}
-	finding.explainPartitions(f.partitionsWhere(health.Partition.IsReassigning), "A reassignment of %s is in progress.")
-	finding.explainPartitions(f.partitionsWhere(hasThrottledCopy), "A throttled copy of %s is in progress.")
+	finding.explainPartitions(f.PartitionsWhere(health.Partition.IsReassigning), "A reassignment of %s is in progress.")
+	finding.explainPartitions(f.PartitionsWhere(hasThrottledCopy), "A throttled copy of %s is in progress.")
 	return ifExplained(finding)
 }
 
 // checkReassignmentStuck advises a demotion that changes no role, because every command ends with [operate.Resubmit].
-func checkReassignmentStuck(f *facts) *Finding {
-	moves := operate.Resubmissions(f.snapshot)
+func checkReassignmentStuck(f *Facts) *Finding {
+	moves := operate.Resubmissions(f.Snapshot)
 	if len(moves) == 0 {
 		return nil
 	}
 
-	p, _ := health.Find(f.snapshot, moves[0].PartitionID)
+	p, _ := health.Find(f.Snapshot, moves[0].PartitionID)
 	targets := onBrokers(lo.Without(p.Target(), p.ISR...)...)
-	if f.snapshot.Observers.Own(p.Topic.Name).List.Stored {
+	if f.Snapshot.Observers.Own(p.Topic.Name).List.Stored {
 		targets.Topics = []string{p.Topic.Name}
 	}
 	names := lo.Map(moves, func(m operate.Move, _ int) string { return m.String() })
 	return aboutPartitions(names, "The reassignment of %s waits only for observers, and must be submitted again.").
-		advise(advice.Demote, targets, advice.Forecast{Effect: advice.CompletesReassignment})
+		Advise(advice.Demote, targets, advice.Forecast{Effect: advice.CompletesReassignment})
 }
 
 func hasFailedDirectory(r fault) bool { return r.Cause == health.CauseLogDirectory }
@@ -310,5 +306,5 @@ func describeAlike(faults []fault) string {
 	if cause != "" {
 		text += ": " + cause
 	}
-	return sentence(nodes(roleName[faults[0].observer], brokersOf(faults)) + " " + text)
+	return sentence(Nodes(roleName[faults[0].observer], brokersOf(faults)) + " " + text)
 }

@@ -13,10 +13,10 @@ import (
 // This file contains the checks for segments that a leader may lack, although no replica has stopped.
 
 // checkLeaderStartsLate finds the leaders that lack records which neither retention nor DeleteRecords has removed.
-func checkLeaderStartsLate(f *facts) *Finding {
+func checkLeaderStartsLate(f *Facts) *Finding {
 	var gaps []string
-	brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
-		from, isLost := f.snapshot.States[id].LostStart[p.PartitionID()]
+	brokers, names := f.ReplicasWhere(func(p health.Partition, id int32) bool {
+		from, isLost := f.Snapshot.States[id].LostStart[p.PartitionID()]
 		if start := p.Log(id).Start; isLost && start.Known {
 			gaps = append(gaps, fmt.Sprintf("%s (offsets %d to %d)", p.Name(), from, start.Value-1))
 			return true
@@ -26,49 +26,49 @@ func checkLeaderStartsLate(f *facts) *Finding {
 	if len(brokers) == 0 {
 		return nil
 	}
-	finding := &Finding{Summary: subject("broker", brokers, "has", "have") + " lost old records", Nodes: brokers}
+	finding := &Finding{Summary: Subject("broker", brokers, "has", "have") + " lost old records", Nodes: brokers}
 	finding.Partitions = names
-	return finding.explain("The first segments of %s are missing on the leader, so consumers cannot read them. The "+
+	return finding.Explain("The first segments of %s are missing on the leader, so consumers cannot read them. The "+
 		"other replicas keep theirs, and one that is behind cannot catch up. One that has begun to copy a compacted log "+
 		"again keeps them in the subdirectory observer-old-copy-*.", textutil.JoinFirst(gaps)).
-		advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
+		Advise(advice.HelpRunbook, advice.Targets{}, chooseLog.Forecast)
 }
 
 // checkOldCopyKept finds the segments that a replica has set aside, and whose records its leader may lack.
-func checkOldCopyKept(f *facts) *Finding {
+func checkOldCopyKept(f *Facts) *Finding {
 	finding, copies := findOldCopies(f, func(id int32) map[kafka.PartitionID]string {
-		return f.snapshot.States[id].OldCopy
+		return f.Snapshot.States[id].OldCopy
 	})
 	if finding == nil {
 		return nil
 	}
-	finding.Summary = subject("broker", finding.Nodes, "keeps", "keep") + " records that a leader may lack"
-	return finding.explain("The leader of %s may lack records that were set aside, because a replica was removed or "+
+	finding.Summary = Subject("broker", finding.Nodes, "keeps", "keep") + " records that a leader may lack"
+	return finding.Explain("The leader of %s may lack records that were set aside, because a replica was removed or "+
 		"copied its log again. They are in %s.", textutil.JoinFirst(finding.Partitions), copies).
-		advise(advice.HelpRunbook, advice.Targets{}, advice.Forecast{Effect: advice.ComparesOldCopy})
+		Advise(advice.HelpRunbook, advice.Targets{}, advice.Forecast{Effect: advice.ComparesOldCopy})
 }
 
 // checkOldKeysKept finds the keys that have disappeared from a compacted log while an observer was away.
-func checkOldKeysKept(f *facts) *Finding {
+func checkOldKeysKept(f *Facts) *Finding {
 	finding, copies := findOldCopies(f, func(id int32) map[kafka.PartitionID]string {
-		return f.snapshot.States[id].OldKeys
+		return f.Snapshot.States[id].OldKeys
 	})
 	if finding == nil {
 		return nil
 	}
-	finding.Summary = subject("broker", finding.Nodes, "keeps", "keep") + " keys that were deleted or lost"
-	return finding.explain("Keys have disappeared from %s while an observer was away for longer than "+
+	finding.Summary = Subject("broker", finding.Nodes, "keeps", "keep") + " keys that were deleted or lost"
+	return finding.Explain("Keys have disappeared from %s while an observer was away for longer than "+
 		"delete.retention.ms. Either applications have deleted them, or a leader has lost them. They are in %s.",
 		textutil.JoinFirst(finding.Partitions), copies).
-		advise(advice.HelpRunbook, advice.Targets{}, advice.Forecast{Effect: advice.ComparesOldCopy})
+		Advise(advice.HelpRunbook, advice.Targets{}, advice.Forecast{Effect: advice.ComparesOldCopy})
 }
 
 // findOldCopies returns the brokers and partitions that have a directory, and a list of the directories for people.
-func findOldCopies(f *facts, directories func(broker int32) map[kafka.PartitionID]string) (*Finding, string) {
+func findOldCopies(f *Facts, directories func(broker int32) map[kafka.PartitionID]string) (*Finding, string) {
 	var copies, names []string
 	var brokers []int32
-	keepers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(directories(b.ID)) > 0 })
-	for p := range health.Partitions(f.snapshot) {
+	keepers := f.Snapshot.BrokersWhere(func(b kafka.Broker) bool { return len(directories(b.ID)) > 0 })
+	for p := range health.Partitions(f.Snapshot) {
 		for _, id := range keepers {
 			if directory, isKept := directories(id)[p.PartitionID()]; isKept {
 				copies = append(copies, fmt.Sprintf("%s on broker %d", textutil.Sanitize(directory), id))

@@ -12,8 +12,8 @@ import (
 )
 
 // checkWriteRulesDiffer finds the replicas that would treat writes differently from their peers, if they were elected.
-func checkWriteRulesDiffer(f *facts) *Finding {
-	s := f.snapshot
+func checkWriteRulesDiffer(f *Facts) *Finding {
+	s := f.Snapshot
 	finding := &Finding{}
 	for i, rule := range kafka.WriteRules {
 		if !slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Rules[i].IsSet }) {
@@ -25,7 +25,7 @@ func checkWriteRulesDiffer(f *facts) *Finding {
 		}
 
 		var own, usual kafka.RuleValue
-		brokers, names := f.replicasWhere(func(p health.Partition, id int32) bool {
+		brokers, names := f.ReplicasWhere(func(p health.Partition, id int32) bool {
 			peers := p.Replicas
 			if !rule.IsLimit { // no value is worse than another, so the preferred leader decides
 				peers = peers[:1]
@@ -39,12 +39,12 @@ func checkWriteRulesDiffer(f *facts) *Finding {
 		})
 		if len(brokers) > 0 {
 			finding.Nodes, finding.Partitions = sortedUnion(finding.Nodes, brokers), lo.Union(finding.Partitions, names)
-			finding.explain("%s is %s on %s, but %s on other replicas of %s. Writes can fail or change after an election, so "+
+			finding.Explain("%s is %s on %s, but %s on other replicas of %s. Writes can fail or change after an election, so "+
 				"set the same value.", rule.Key, textutil.Sanitize(own.Value), textutil.Brokers(brokers),
 				textutil.Sanitize(usual.Value), textutil.JoinFirst(names))
 		}
 	}
-	finding.Summary = subject("broker", finding.Nodes, "has", "have") + " other rules for writes"
+	finding.Summary = Subject("broker", finding.Nodes, "has", "have") + " other rules for writes"
 	return ifExplained(finding)
 }
 

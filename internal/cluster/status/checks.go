@@ -5,6 +5,8 @@
 //  3. report.go takes the verdict from the worst finding, and chooses the advice to give now. restart.go decides from
 //     the same findings whether a node may be restarted.
 //
+// The full profile adds its own checks and advice through an [Extension].
+//
 // To add a check, copy checkControllerOffline into the file of its stage. Then add a row to checks.go, checks_test.go
 // and docs/reference/status.md. A check can use the counts in [Summary], and the searches in queries.go.
 package status
@@ -13,12 +15,12 @@ import (
 	"slices"
 )
 
-// A check looks for one kind of problem. It reads only the facts, and knows nothing of other checks.
-type check struct {
-	id       ID
-	severity Severity
-	// run returns nil if the cluster does not have the problem. It need not set the finding's ID and severity.
-	run    func(*facts) *Finding
+// A Check looks for one kind of problem. It reads only the facts, and knows nothing of other checks.
+type Check struct {
+	ID       ID
+	Severity Severity
+	// Run returns nil if the cluster does not have the problem. It need not set the finding's ID and severity.
+	Run    func(*Facts) *Finding
 	blocks restarts
 }
 
@@ -37,18 +39,19 @@ const (
 // A stage groups the checks whose advice is equally urgent. [chooseAdvice] decides which stages apply now.
 type stage int
 
+// The stages, in the order in which their findings are printed.
 const (
-	nodeStage      stage = iota // brokers and controllers
-	outageStage                 // rejected writes and lost records
-	replicaStage                // replicas on running brokers
-	recoveryStage               // unfinished commands
-	placementStage              // where the replicas are; only one finding of this stage gives advice
-	configStage                 // settings
+	NodeStage      stage = iota // brokers and controllers
+	OutageStage                 // rejected writes and lost records
+	ReplicaStage                // replicas on running brokers
+	RecoveryStage               // unfinished commands
+	PlacementStage              // where the replicas are; only one finding of this stage gives advice
+	ConfigStage                 // settings
 )
 
 // checks lists all checks by stage. Findings are printed in this order, so a cause must precede its symptoms.
-var checks = [][]check{
-	nodeStage: {
+var checks = [][]Check{
+	NodeStage: {
 		{permissionMissing, Unknown, checkPermissionMissing, allRestarts},
 		{topicsHidden, Unknown, checkTopicsHidden, allRestarts},
 		{topicsExcluded, Note, checkTopicsExcluded, noRestart},
@@ -56,45 +59,44 @@ var checks = [][]check{
 		{"patch-missing", Degraded, checkPatchMissing, noRestart},
 		{"observers-hidden", Unknown, checkObserversHidden, allRestarts},
 		{"roles-hidden", Unknown, checkRolesHidden, allRestarts},
-		{rolesAmbiguous, Degraded, checkRolesAmbiguous, allRestarts},
+		{RolesAmbiguous, Degraded, checkRolesAmbiguous, allRestarts},
 		{"snapshot-incomplete", Unknown, checkSnapshotIncomplete, allRestarts},
 		{"no-partitions", Unknown, checkNoPartitions, allRestarts},
-		{leaderNotFetched, Degraded, checkLeaderNotFetched, otherRestarts},
+		{LeaderNotFetched, Degraded, checkLeaderNotFetched, otherRestarts},
 		{"leader-suspected", Note, checkLeaderSuspected, noRestart},
-		{leaderIsolated, Note, checkLeaderIsolated, noRestart},
-		{brokerWrittenOff, Note, checkBrokerWrittenOff, noRestart},
+		{LeaderIsolated, Note, checkLeaderIsolated, noRestart},
 		{"broker-offline", Degraded, checkBrokerOffline, otherRestarts},
-		{electionSuspect, Note, checkElectionSuspect, noRestart},
-		{brokerWithoutRack, Degraded, checkBrokerWithoutRack, otherRestarts},
+		{ElectionSuspect, Note, checkElectionSuspect, noRestart},
+		{BrokerWithoutRack, Degraded, checkBrokerWithoutRack, otherRestarts},
 		{"controller-offline", Degraded, checkControllerOffline, otherRestarts},
 		{"node-unconfirmed", Unknown, checkNodeUnconfirmed, otherRestarts},
 		{"broker-unresponsive", Degraded, checkBrokerUnresponsive, otherRestarts},
-		{controllerUnresponsive, Degraded, checkControllerUnresponsive, allRestarts},
-		{quorumLost, Failing, checkQuorumLost, allRestarts},
+		{ControllerUnresponsive, Degraded, checkControllerUnresponsive, allRestarts},
+		{NoQuorum, Failing, checkQuorumLost, allRestarts},
 		{"broker-outdated", Degraded, checkBrokerOutdated, noRestart},
 		{"file-unreadable", Degraded, checkFileUnreadable, allRestarts},
 		{"files-differ", Degraded, checkFilesDiffer, allRestarts},
 		{"guard-missing", Note, checkGuardMissing, noRestart},
 		{"guard-off", Degraded, checkGuardOff, noRestart},
 		{"broker-state-unknown", Unknown, checkBrokerStateUnknown, otherRestarts},
-		{clockBehind, Note, checkClockBehind, brokerRestarts},
-		{clockAhead, Note, checkClockAhead, noRestart},
+		{ClockBehind, Note, checkClockBehind, brokerRestarts},
+		{ClockAhead, Note, checkClockAhead, noRestart},
 		{"broker-clocks-differ", Note, checkBrokerClocksDiffer, noRestart},
 	},
-	outageStage: {
-		{belowMinISR, Failing, checkBelowMinISR, noRestart},
-		{noLeader, Failing, checkNoLeader, noRestart},
-		{maxLagExceeded, Failing, checkMaxLagExceeded, noRestart},
-		{leaseExpired, Failing, checkLeaseExpired, allRestarts},
+	OutageStage: {
+		{BelowMinISR, Failing, checkBelowMinISR, noRestart},
+		{NoLeader, Failing, checkNoLeader, noRestart},
+		{MaxLagExceeded, Failing, checkMaxLagExceeded, noRestart},
+		{LeaseExpired, Failing, checkLeaseExpired, allRestarts},
 		{"writes-hanging", Failing, checkWritesHanging, otherRestarts},
 		{"records-lost", Failing, checkRecordsLost, noRestart},
-		{replicaDiverged, Degraded, checkReplicaDiverged, allRestarts},
+		{ReplicaDiverged, Degraded, checkReplicaDiverged, allRestarts},
 		{"restore-blocked", Note, checkRestoreBlocked, noRestart},
 		{"loss-uncertain", Note, checkLossUncertain, noRestart},
 	},
-	replicaStage: {
-		{ownThrottle, Note, checkOwnThrottle, noRestart},
-		{logDirectoryFailed, Degraded, checkLogDirectoryFailed, otherRestarts},
+	ReplicaStage: {
+		{OwnThrottle, Note, checkOwnThrottle, noRestart},
+		{LogDirectoryFailed, Degraded, checkLogDirectoryFailed, otherRestarts},
 		{"under-replicated", Degraded, checkUnderReplicated, noRestart},
 		{"follower-behind", Degraded, checkFollowerBehind, otherRestarts},
 		{"follower-copying", Note, checkFollowerCopying, noRestart},
@@ -113,30 +115,22 @@ var checks = [][]check{
 		{"replicas-moving", Note, checkReplicasMoving, noRestart},
 		{"reassignment-stuck", Note, checkReassignmentStuck, noRestart},
 	},
-	recoveryStage: {
-		{"clients-held", Degraded, checkClientsHeld, noRestart},
-		{"commits-rejected", Note, checkCommitsRejected, noRestart},
-		{"recovery-open", Degraded, checkRecoveryOpen, noRestart},
-		{electionDue, Note, checkElectionDue, noRestart},
-		{electionOpen, Degraded, checkElectionOpen, noRestart},
-		{"acceptance-open", Note, checkAcceptanceOpen, noRestart},
-		{"records-unsaved", Degraded, checkRecordsUnsaved, noRestart},
-		{switchoverOpen, Degraded, checkSwitchoverOpen, noRestart},
-		{"quorum-reduced", Degraded, checkQuorumReduced, noRestart},
+	RecoveryStage: {
+		{ElectionOpen, Degraded, checkElectionOpen, noRestart},
+		{AcceptanceOpen, Note, checkAcceptanceOpen, noRestart},
 		{"note-unreadable", Unknown, checkNoteUnreadable, noRestart},
 	},
-	placementStage: {
-		{drainOpen, Note, checkDrainOpen, noRestart},
-		{"standby-site-leads", Note, checkStandbySiteLeads, noRestart},
+	PlacementStage: {
+		{DrainOpen, Note, checkDrainOpen, noRestart},
 		{"rack-not-listed", Note, checkRackNotListed, noRestart},
 		{"unprotected", Degraded, checkUnprotected, noRestart},
 		{"replicas-missing", Degraded, checkReplicasMissing, noRestart},
 		{"layout-drift", Note, checkLayoutDrift, noRestart},
 		{"no-spare-replica", Risk, checkNoSpareReplica, noRestart},
 		{"one-full-replica", Degraded, checkOneFullReplica, noRestart},
-		{promotionOpen, Note, checkPromotionOpen, noRestart},
+		{PromotionOpen, Note, checkPromotionOpen, noRestart},
 	},
-	configStage: {
+	ConfigStage: {
 		{"settings-ignored", Degraded, checkSettingsIgnored, noRestart},
 		{"listed-broker-absent", Note, checkListedBrokerAbsent, noRestart},
 		{"listed-rack-empty", Degraded, checkListedRackEmpty, noRestart},
@@ -148,7 +142,7 @@ var checks = [][]check{
 		{"max-lag-ineffective", Note, checkMaxLagIneffective, noRestart},
 		{"election-too-large", Risk, checkElectionTooLarge, noRestart},
 		{"rack-loss", Risk, checkRackLoss, noRestart},
-		{"quorum-placement", Risk, checkQuorumPlacement, noRestart},
+		{QuorumPlacement, Risk, checkQuorumPlacement, noRestart},
 		{"promotion-ineffective", Risk, checkPromotionIneffective, noRestart},
 		{"small-socket-buffers", Risk, checkSocketBuffers, noRestart},
 		{"max-lag-one-copy", Risk, checkMaxLagOneCopy, noRestart},
@@ -159,48 +153,50 @@ var checks = [][]check{
 	},
 }
 
-// The IDs that report.go and restart.go refer to. Other findings need no constant.
+// The IDs that other code refers to. Other findings need no constant.
 const (
-	belowMinISR            ID = "below-min-isr"
-	brokerWithoutRack      ID = "broker-without-rack"
-	brokerWrittenOff       ID = "broker-written-off"
-	clockAhead             ID = "controller-clock-ahead"
-	clockBehind            ID = "controller-clock-behind"
-	controllerUnresponsive ID = "controller-unresponsive"
-	drainOpen              ID = "drain-open"
-	electionDue            ID = "election-due"
-	electionOpen           ID = "election-open"
-	electionSuspect        ID = "election-suspect"
-	leaderIsolated         ID = "leader-isolated"
-	leaderNotFetched       ID = "leader-not-fetched"
-	leaseExpired           ID = "lease-expired"
-	logDirectoryFailed     ID = "log-directory-failed"
-	maxLagExceeded         ID = "max-lag-exceeded"
-	noLeader               ID = "no-leader"
-	promotionOpen          ID = "promotion-open"
-	ownThrottle            ID = "own-throttle"
-	quorumLost             ID = "quorum-lost"
-	replicaDiverged        ID = "replica-diverged"
-	rolesAmbiguous         ID = "roles-ambiguous"
-	switchoverOpen         ID = "switchover-open"
+	AcceptanceOpen         ID = "acceptance-open"
+	BelowMinISR            ID = "below-min-isr"
+	BrokerWithoutRack      ID = "broker-without-rack"
+	BrokerWrittenOff       ID = "broker-written-off"
+	ClockAhead             ID = "controller-clock-ahead"
+	ClockBehind            ID = "controller-clock-behind"
+	ControllerUnresponsive ID = "controller-unresponsive"
+	DrainOpen              ID = "drain-open"
+	ElectionDue            ID = "election-due"
+	ElectionOpen           ID = "election-open"
+	ElectionSuspect        ID = "election-suspect"
+	LeaderIsolated         ID = "leader-isolated"
+	LeaderNotFetched       ID = "leader-not-fetched"
+	LeaseExpired           ID = "lease-expired"
+	LogDirectoryFailed     ID = "log-directory-failed"
+	MaxLagExceeded         ID = "max-lag-exceeded"
+	NoLeader               ID = "no-leader"
+	PromotionOpen          ID = "promotion-open"
+	OwnThrottle            ID = "own-throttle"
+	NoQuorum               ID = "quorum-lost"
+	QuorumPlacement        ID = "quorum-placement"
+	ReplicaDiverged        ID = "replica-diverged"
+	RolesAmbiguous         ID = "roles-ambiguous"
+	SwitchoverOpen         ID = "switchover-open"
 )
 
 // runChecks runs all checks. If a broker lacks the patch, the observers are unknown, and the stages that depend on
 // them are skipped.
-func runChecks(f *facts) Findings {
+func runChecks(f *Facts) Findings {
 	findings := Findings{}
-	for i, group := range checks {
-		if !f.knowsRoles() && slices.Contains([]stage{replicaStage, placementStage, configStage}, stage(i)) {
+	for i := range stage(len(checks)) {
+		if !f.knowsRoles() && slices.Contains([]stage{ReplicaStage, PlacementStage, ConfigStage}, i) {
 			continue
 		}
-		for _, c := range group {
-			if finding := c.run(f); finding != nil {
-				finding.ID = c.id
-				finding.Severity = c.severity
-				finding.stage = stage(i)
+		for _, c := range f.Extension.checksOf(i) {
+			if finding := c.Run(f); finding != nil {
+				finding.ID = c.ID
+				finding.Severity = c.Severity
+				finding.stage = i
 				finding.blocks = c.blocks
-				if f.minimal {
-					finding.Advice = withoutFullCommands(finding.Advice)
+				if advise := f.advisor.Advice[c.ID]; advise != nil {
+					advise(finding)
 				}
 				findings = append(findings, *finding)
 			}

@@ -63,10 +63,9 @@ func TestChecks(t *testing.T) {
 		},
 		{
 			name:     "a former leader shuts down with unacknowledged records",
-			cluster:  caughtUp + "isr=1,2 diverged=3:8 unacknowledged=true",
+			cluster:  caughtUp + "isr=1,2 diverged=3:8 unacknowledged=true\n minimal",
 			verdict:  status.Degraded,
 			findings: ids{"replica-diverged", "under-replicated"},
-			advice:   kinds{advice.Salvage},
 		},
 		{
 			name:     "a failed log directory",
@@ -130,8 +129,8 @@ func TestChecks(t *testing.T) {
 		},
 		{name: "a damaged report", cluster: caughtUp + "\n config note.report.0=v1:{", verdict: status.OK},
 		{
-			name:     "a damaged switchover",
-			cluster:  caughtUp + "\n config note.switchover.0=v1:{",
+			name:     "a damaged layout",
+			cluster:  caughtUp + "\n config note.layout.0=v1:{",
 			verdict:  status.Unknown,
 			findings: ids{"note-unreadable"},
 		},

@@ -3,17 +3,16 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 )
 
@@ -22,31 +21,31 @@ type Options struct {
 	// IgnoreTopics are intentionally unprotected. Their availability and their replicas still count.
 	IgnoreTopics    []string
 	ControllerRacks health.ControllerRacks
+	// Extend, if set, reads what the full profile adds to a report.
+	Extend func(*kafka.Snapshot) Extension
 }
 
-// facts is the input of all checks, which must not modify it. Anything that only one check needs belongs in that check.
-type facts struct {
+// Facts is the input of all checks, which must not modify it. Anything that only one check needs belongs in that check.
+type Facts struct {
 	Summary
-	snapshot *kafka.Snapshot
+	Snapshot *kafka.Snapshot
 	options  Options
-	byID     map[int32]*Broker
+	ByID     map[int32]*Broker
 	// patchErr is set if a broker lacks the patch or a setting is invalid, so that the observers are unknown.
-	patchErr error
-	// minimal is set if a broker has the minimal profile of the patch; see minimal.go.
-	minimal bool
+	patchErr  error
+	Features  kafka.Features
+	Extension Extension
+	advisor   Advisor
 	// faults is sorted by broker.
 	faults []fault
 	// unfetched lists the leaders from which no follower fetches, and unfetchedPartitions the partitions that show it.
 	unfetched           []int32
 	unfetchedPartitions []string
-	// lastInSync lists the offline brokers that could win a clean election of a leaderless partition.
-	lastInSync []int32
-	divergence divergence
-	// switchover is the unfinished switchover, or nil. planner is nil if the stored layout is damaged.
-	switchover *operate.SwitchoverRequest
-	planner    *layout.Planner
-	// needsFailback is set while the brokers have the roles that a failover gave them.
-	needsFailback bool
+	// LastInSync lists the offline brokers that could win a clean election of a leaderless partition.
+	LastInSync []int32
+	Divergence divergence
+	// planner is nil if the stored layout is damaged.
+	planner *layout.Planner
 	// promotions lists the policies that watch has turned on.
 	promotions operate.Promotions
 	// election records what elect has changed on the minimal profile, or is nil.
@@ -64,29 +63,27 @@ type fault struct {
 	copying   bool
 }
 
-// divergence describes the replicas that have records which their leaders have lost.
+// Divergence describes the replicas that have records which their leaders have lost.
 type divergence struct {
 	partitions []string
-	replicas   []triage.DivergedReplica
-	// expected is set if all these replicas diverged because of a known failover, so that they are not a new loss.
-	expected bool
+	Replicas   []triage.DivergedReplica
+	// Expected is set if all these replicas diverged because of a known failover, so that they are not a new loss.
+	Expected bool
 	// mayBeRoutine is set if the diverged records may all be uncommitted writes from an ordinary change of leader. A
 	// replica keeps such records until it fetches again, which a shutdown or a throttle can delay.
 	mayBeRoutine bool
-	// soleCopies lists the partitions whose leader has none of a diverged observer's records; see [triage.SoleCopies].
-	soleCopies []string
-	// rescue is the procedure that preserves the records of those partitions.
-	rescue advice.Procedure
-	// restore and obstacles are the results of [restoreAdvice].
-	restore   []advice.Procedure
+	// SoleCopies lists the partitions whose leader has none of a diverged observer's records; see [triage.SoleCopies].
+	SoleCopies []string
+	// obstacles are the reasons why [restoreAdvice] leaves partitions out.
 	obstacles []obstacle
 }
 
-func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
-	f := &facts{snapshot: s, options: o, byID: map[int32]*Broker{}, patchErr: patchErr}
-	f.minimal = len(s.MinimalBrokers()) > 0
+func newFacts(s *kafka.Snapshot, o Options, patchErr error) *Facts {
+	f := &Facts{Snapshot: s, options: o, ByID: map[int32]*Broker{}, patchErr: patchErr}
+	f.Features, f.Extension = s.Features(), o.Extension(s)
 	f.Summary = Summary{
 		Cluster:   s.ClusterID,
+		Recovery:  f.Extension.Recovery,
 		Quorum:    NewQuorum(s, o.ControllerRacks),
 		Observers: settingsOf(s, kafka.ClusterDefault),
 		Overrides: lo.FilterMap(s.Observers.Overrides(), func(t string, _ int) (ObserverSettings, bool) {
@@ -103,7 +100,7 @@ func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
 		if reported := s.States[b.ID]; reported.Reported() {
 			f.Brokers[i].SavedRecords = kafka.Known(append([]kafka.SavedRecords{}, reported.Saved...))
 		}
-		f.byID[b.ID] = &f.Brokers[i]
+		f.ByID[b.ID] = &f.Brokers[i]
 	}
 
 	// The predictions take a pass over all partitions for each broker and rack. They can run concurrently with the
@@ -119,13 +116,13 @@ func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
 		f.countAvailability(p)
 		f.countProtection(p)
 		for _, id := range p.Replicas {
-			f.countReplica(p, f.byID[id])
+			f.countReplica(p, f.ByID[id])
 		}
 	}
 	predictions.Wait()
 
 	listed := s.Observers.Union()
-	for id, b := range f.byID {
+	for id, b := range f.ByID {
 		b.Observer = b.listed > 0 || b.Replicas == 0 && listed.Contains(s.Broker(id))
 		b.Diverged = b.Conditions[health.Diverged]
 	}
@@ -133,8 +130,10 @@ func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
 	f.blameLeaders()
 	f.loadNotes()
 	f.analyzeDivergence()
-	if f.minimal {
-		f.divergence.restore, f.divergence.obstacles = restoreAdvice(s)
+	if f.Features.Recovery && f.Extension.Advisor != nil {
+		f.advisor = f.Extension.Advisor(f)
+	} else {
+		f.advisor = minimalAdvisor(f)
 	}
 	if !f.knowsRoles() {
 		f.forgetRoles()
@@ -145,7 +144,7 @@ func newFacts(s *kafka.Snapshot, o Options, patchErr error) *facts {
 	return f
 }
 
-func (f *facts) countAvailability(p health.Partition) {
+func (f *Facts) countAvailability(p health.Partition) {
 	f.Partitions++
 	problem := ""
 	switch {
@@ -153,7 +152,7 @@ func (f *facts) countAvailability(p health.Partition) {
 		problem = "no leader"
 		f.Leaderless++
 		offline := lo.Filter(p.LastInSync(), func(id int32, _ int) bool { return p.IsOffline(id) })
-		f.lastInSync = sortedUnion(f.lastInSync, offline)
+		f.LastInSync = sortedUnion(f.LastInSync, offline)
 	case isBelowMinISR(p):
 		problem = "below min.insync.replicas"
 		f.BelowMinISR++
@@ -175,7 +174,7 @@ func (f *facts) countAvailability(p health.Partition) {
 
 	if log, found := lo.Find(p.Logs, func(l kafka.Log) bool { return l.Diverged }); found {
 		problem = cmp.Or(problem, fmt.Sprintf("broker %d keeps records that the leader has lost", log.Broker))
-		f.divergence.partitions = append(f.divergence.partitions, p.Name())
+		f.Divergence.partitions = append(f.Divergence.partitions, p.Name())
 	}
 	if problem != "" {
 		unhealthy := Partition{Name: p.Name(), Problem: problem, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR}
@@ -186,11 +185,11 @@ func (f *facts) countAvailability(p health.Partition) {
 	}
 }
 
-func (f *facts) countProtection(p health.Partition) {
+func (f *Facts) countProtection(p health.Partition) {
 	protection := p.Protection()
 	total := &f.Protection
 	switch {
-	case f.snapshot.Observers.Unknown:
+	case f.Snapshot.Observers.Unknown:
 		total.Unknown++
 	case protection == health.Protected:
 		total.Protected++
@@ -204,7 +203,7 @@ func (f *facts) countProtection(p health.Partition) {
 	}
 }
 
-func (f *facts) countReplica(p health.Partition, b *Broker) {
+func (f *Facts) countReplica(p health.Partition, b *Broker) {
 	r := p.Replica(b.ID)
 	b.Replicas++
 	b.Conditions[r.Condition]++
@@ -239,11 +238,11 @@ func (f *facts) countReplica(p health.Partition, b *Broker) {
 }
 
 // predictOutages computes the impact of losing each broker and each rack.
-func (f *facts) predictOutages() {
+func (f *Facts) predictOutages() {
 	ofBroker := map[int32]health.Impact{}
-	for id, b := range f.byID {
+	for id, b := range f.ByID {
 		if b.Alive {
-			impact := health.ImpactOf(f.snapshot, health.Event{Lost: []int32{id}})
+			impact := health.ImpactOf(f.Snapshot, health.Event{Lost: []int32{id}})
 			ofBroker[id] = impact
 			b.Stops = impact.Stops
 			b.Leaderless = impact.Leaderless
@@ -251,33 +250,31 @@ func (f *facts) predictOutages() {
 	}
 
 	controllers := f.options.ControllerRacks
-	for _, rack := range f.snapshot.Racks() {
-		brokers := f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == rack })
+	for _, rack := range f.Snapshot.Racks() {
+		brokers := f.Snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Alive && b.Rack == rack })
 		if len(brokers) > 0 {
 			impact := ofBroker[brokers[0]]
-			if lost := lo.Union(brokers, controllers.In(f.snapshot, rack)); len(lost) > 1 {
-				impact = health.ImpactOf(f.snapshot, health.Event{Lost: lost})
+			if lost := lo.Union(brokers, controllers.In(f.Snapshot, rack)); len(lost) > 1 {
+				impact = health.ImpactOf(f.Snapshot, health.Event{Lost: lost})
 			}
 			f.Racks = append(f.Racks, RackImpact{
 				Rack:        rack,
 				Brokers:     brokers,
 				Stops:       impact.Stops,
 				Leaderless:  impact.Leaderless,
-				LosesQuorum: controllers.LosesQuorum(f.snapshot, rack),
+				LosesQuorum: controllers.LosesQuorum(f.Snapshot, rack),
 			})
 		}
 	}
 }
 
 // loadNotes reads the state that other commands have stored in the cluster's configuration.
-func (f *facts) loadNotes() {
+func (f *Facts) loadNotes() {
 	errs := map[string]error{}
-	f.Recovery, errs["the open recovery"] = state.Assess(f.snapshot)
-	f.switchover, errs["the unfinished switchover"] = operate.LoadSwitchover(f.snapshot)
-	f.needsFailback, errs["the roles from before the failover"] = operate.NeedsFailback(f.snapshot)
-	f.promotions, errs["the promotions of watch"] = operate.LoadPromotions(f.snapshot)
-	f.election, errs["the changes of elect"] = operate.LoadElection(f.snapshot)
-	planner, err := layout.NewPlanner(f.snapshot)
+	maps.Copy(errs, f.Extension.NoteErrors)
+	f.promotions, errs["the promotions of watch"] = operate.LoadPromotions(f.Snapshot)
+	f.election, errs["the changes of elect"] = operate.LoadElection(f.Snapshot)
+	planner, err := layout.NewPlanner(f.Snapshot)
 	errs["the layout"] = err
 	f.noteErrors = lo.PickBy(errs, func(_ string, err error) bool { return err != nil })
 	if err != nil {
@@ -285,54 +282,40 @@ func (f *facts) loadNotes() {
 	}
 
 	f.planner = planner
-	rolesAreChanging := f.switchover != nil || f.Recovery.DueElection(f.snapshot) != nil
+	rolesAreChanging := f.Extension.IsSwitching || f.Extension.IsElecting
 	if !planner.IsEmpty() && !rolesAreChanging && f.patchErr == nil {
 		f.Drift = new(planner.Drift(f.options.IgnoreTopics))
 	}
 }
 
-func (f *facts) analyzeDivergence() {
-	if !f.hasDiverged() {
+func (f *Facts) analyzeDivergence() {
+	if !f.HasDiverged() {
 		return
 	}
 
-	d := &f.divergence
-	// Ignore the error, because loadNotes records it in f.noteErrors.
-	open, _ := state.Load(f.snapshot)
-	d.replicas, _ = triage.DivergedReplicas(f.snapshot, nil)
-	d.expected = f.Recovery != nil && lo.EveryBy(d.replicas, func(r triage.DivergedReplica) bool {
-		return open.LeftBehind(r.PartitionID, r.Observer, r.Leader)
+	d := &f.Divergence
+	d.Replicas, _ = triage.DivergedReplicas(f.Snapshot, nil)
+	unexplained := lo.Reject(d.Replicas, func(r triage.DivergedReplica, _ int) bool {
+		return f.Extension.LeftBehind != nil && f.Extension.LeftBehind(r)
 	})
-	d.mayBeRoutine = open == nil && lo.EveryBy(f.faultsWhere(isDiverged), func(r fault) bool {
+	d.Expected = f.Extension.IsOpen && len(unexplained) == 0
+	d.mayBeRoutine = !f.Extension.HasBegun && lo.EveryBy(f.faultsWhere(isDiverged), func(r fault) bool {
 		_, isStopped := r.partition.Stopped(r.broker)
 		return !isStopped && r.partition.Log(r.broker).MayBeUncommitted
 	})
-	d.soleCopies = triage.SoleCopies(d.replicas, open)
-	mayBeMinimal := f.minimal || f.snapshot.Observers.Unknown
-	if len(d.soleCopies) > 0 && f.Leaderless == 0 && !f.snapshot.NoController && !mayBeMinimal {
-		d.rescue = triage.KeepSoleCopies(f.snapshot, d.replicas, advice.Targets{Path: advice.BothSidesDir})
-	}
-
-	// An offline full replica may have a better log than the diverged ones, so the election is only the second choice.
-	mayBeOutdone := func(r fault) bool {
-		isAbsent := func(id int32) bool { return r.partition.IsOffline(id) && !r.partition.IsObserver(id) }
-		return isDiverged(r) && !r.observer && slices.ContainsFunc(r.partition.Replicas, isAbsent)
-	}
-	if f.canRescue() && slices.ContainsFunc(f.faults, mayBeOutdone) {
-		d.rescue.Goal = advice.RestoreOffsets
-	}
+	d.SoleCopies = triage.SoleCopies(unexplained)
 }
 
-func (f *facts) knowsRoles() bool { return f.patchErr == nil && !f.snapshot.Observers.Unknown }
+func (f *Facts) knowsRoles() bool { return f.patchErr == nil && !f.Snapshot.Observers.Unknown }
 
 // forgetRoles discards the figures that depend on which replicas are observers.
-func (f *facts) forgetRoles() {
+func (f *Facts) forgetRoles() {
 	f.Protection = Protection{Unknown: f.Partitions, UnprotectedTopics: []string{}}
 	f.ObserverLag = ObserverLag{Unknown: f.Partitions}
 	// The outage predictions assume that a replica outside the ISR can join it. That is too optimistic if the replica is
 	// an undetected observer. Drop the predictions for racks, and assume for brokers that no replica joins.
 	f.Racks = []RackImpact{}
-	for _, b := range f.byID {
+	for _, b := range f.ByID {
 		b.Stops = max(b.Stops, b.AtMinISR)
 	}
 }

@@ -44,25 +44,25 @@ type Finding struct {
 	// Advice lists the steps that solve the problem. A report omits the steps that must wait for more urgent ones.
 	Advice []advice.Step `json:"advice,omitempty"`
 
-	// title is optional. It replaces the name of the severity in the headline.
-	title  title
+	// Title is optional. It replaces the name of the severity in the headline.
+	Title  title `json:"-"`
 	stage  stage
 	blocks restarts
 }
 
-// explain adds a sentence to the details.
-func (f *Finding) explain(format string, args ...any) *Finding {
+// Explain adds a sentence to the details.
+func (f *Finding) Explain(format string, args ...any) *Finding {
 	f.Details = append(f.Details, fmt.Sprintf(format, args...))
 	return f
 }
 
-// explainRefusal adds the reason why a command that would solve the problem is not advised.
-func (f *Finding) explainRefusal(step advice.Step, refusal error) *Finding {
-	return f.explain("%s would be refused: %s.", step, refusal)
+// ExplainRefusal adds the reason why a command that would solve the problem is not advised.
+func (f *Finding) ExplainRefusal(step advice.Step, refusal error) *Finding {
+	return f.Explain("%s would be refused: %s.", step, refusal)
 }
 
-// advise adds a step to the advice.
-func (f *Finding) advise(kind advice.Kind, targets advice.Targets, forecast advice.Forecast) *Finding {
+// Advise adds a step to the advice.
+func (f *Finding) Advise(kind advice.Kind, targets advice.Targets, forecast advice.Forecast) *Finding {
 	f.Advice = append(f.Advice, advice.Step{Kind: kind, Targets: targets, Forecast: forecast})
 	return f
 }
@@ -72,7 +72,7 @@ func (f *Finding) advise(kind advice.Kind, targets advice.Targets, forecast advi
 func (f *Finding) explainPartitions(names []string, sentence string) *Finding {
 	if len(names) > 0 {
 		f.Partitions = lo.Union(f.Partitions, names)
-		f.explain(sentence, textutil.JoinFirst(names))
+		f.Explain(sentence, textutil.JoinFirst(names))
 	}
 	return f
 }
@@ -96,7 +96,7 @@ func aboutTopics(names []string, sentence string) *Finding {
 	if len(names) == 0 {
 		return nil
 	}
-	return (&Finding{Topics: names}).explain(sentence, textutil.JoinFirst(names))
+	return (&Finding{Topics: names}).Explain(sentence, textutil.JoinFirst(names))
 }
 
 func onBrokers(ids ...int32) advice.Targets { return advice.Targets{Brokers: ids} }

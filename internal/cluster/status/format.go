@@ -23,13 +23,13 @@ func joinTruncated(names []string) string {
 	return strings.Join(names, ", ")
 }
 
-// subject begins a sentence: "Observers 4 and 5 have".
-func subject(kind string, ids []int32, one, more string) string {
-	return nodes(kind, ids) + " " + plural(len(ids), one, more)
+// Subject begins a sentence: "Observers 4 and 5 have".
+func Subject(kind string, ids []int32, one, more string) string {
+	return Nodes(kind, ids) + " " + plural(len(ids), one, more)
 }
 
-// nodes formats "observers 4 and 5".
-func nodes(kind string, ids []int32) string {
+// Nodes formats "observers 4 and 5".
+func Nodes(kind string, ids []int32) string {
 	return kind + plural(len(ids), " ", "s ") + textutil.JoinIDs(ids)
 }
 

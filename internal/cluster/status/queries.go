@@ -14,9 +14,9 @@ import (
 	"observer-patch/internal/cluster/triage"
 )
 
-// partitionsWhere returns the names of the matching partitions.
-func (f *facts) partitionsWhere(match func(health.Partition) bool) (names []string) {
-	for p := range health.Partitions(f.snapshot) {
+// PartitionsWhere returns the names of the matching partitions.
+func (f *Facts) PartitionsWhere(match func(health.Partition) bool) (names []string) {
+	for p := range health.Partitions(f.Snapshot) {
 		if match(p) {
 			names = append(names, p.Name())
 		}
@@ -25,8 +25,8 @@ func (f *facts) partitionsWhere(match func(health.Partition) bool) (names []stri
 }
 
 // topicsWhere returns the sorted topics that have a matching partition.
-func (f *facts) topicsWhere(match func(health.Partition) bool) (topics []string) {
-	for p := range health.Partitions(f.snapshot) {
+func (f *Facts) topicsWhere(match func(health.Partition) bool) (topics []string) {
+	for p := range health.Partitions(f.Snapshot) {
 		if match(p) {
 			topics = insert(topics, p.Topic.Name)
 		}
@@ -34,9 +34,9 @@ func (f *facts) topicsWhere(match func(health.Partition) bool) (topics []string)
 	return topics
 }
 
-// replicasWhere returns the sorted brokers of the matching replicas, and the names of their partitions.
-func (f *facts) replicasWhere(match func(p health.Partition, broker int32) bool) (brokers []int32, names []string) {
-	for p := range health.Partitions(f.snapshot) {
+// ReplicasWhere returns the sorted brokers of the matching replicas, and the names of their partitions.
+func (f *Facts) ReplicasWhere(match func(p health.Partition, broker int32) bool) (brokers []int32, names []string) {
+	for p := range health.Partitions(f.Snapshot) {
 		for _, id := range p.Replicas {
 			if match(p, id) {
 				brokers = insert(brokers, id)
@@ -48,11 +48,11 @@ func (f *facts) replicasWhere(match func(p health.Partition, broker int32) bool)
 }
 
 // leadersWhere returns the sorted leaders of the matching partitions, and the names of these partitions.
-func (f *facts) leadersWhere(match func(health.Partition) bool) (leaders []int32, names []string) {
-	return f.replicasWhere(func(p health.Partition, id int32) bool { return id == p.Leader && match(p) })
+func (f *Facts) leadersWhere(match func(health.Partition) bool) (leaders []int32, names []string) {
+	return f.ReplicasWhere(func(p health.Partition, id int32) bool { return id == p.Leader && match(p) })
 }
 
-func (f *facts) faultsWhere(match func(fault) bool) []fault {
+func (f *Facts) faultsWhere(match func(fault) bool) []fault {
 	return lo.Filter(f.faults, func(r fault, _ int) bool { return match(r) })
 }
 
@@ -65,73 +65,69 @@ func partitionsOf(faults []fault) []string {
 }
 
 // stalledBrokers returns the brokers of those faults in which a replica has stopped fetching for an unknown reason.
-func (f *facts) stalledBrokers(faults []fault) []int32 {
+func (f *Facts) stalledBrokers(faults []fault) []int32 {
 	return brokersOf(lo.Filter(faults, func(r fault, _ int) bool {
 		// Skip a broker that also has lagging replicas. It is fetching, but may not have reached every partition during the
 		// short measurement.
-		return isUnexplainedStall(r) && f.byID[r.broker].Conditions[health.Lagging] == 0
+		return isUnexplainedStall(r) && f.ByID[r.broker].Conditions[health.Lagging] == 0
 	}))
 }
 
-func (f *facts) responds(broker int32) bool {
-	b := f.snapshot.Broker(broker)
+func (f *Facts) responds(broker int32) bool {
+	b := f.Snapshot.Broker(broker)
 	return b.Alive && !b.Unresponsive
 }
 
-func (f *facts) unresponsive() []int32 {
-	return f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Unresponsive })
+// Unresponsive returns the brokers that are registered, but do not answer.
+func (f *Facts) Unresponsive() []int32 {
+	return f.Snapshot.BrokersWhere(func(b kafka.Broker) bool { return b.Unresponsive })
 }
 
-func (f *facts) offline() []int32 {
-	return f.snapshot.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
+func (f *Facts) offline() []int32 {
+	return f.Snapshot.BrokersWhere(func(b kafka.Broker) bool { return !b.Alive })
 }
 
 // startable returns the offline brokers, except those that the operator has declared permanently lost (written off).
-func (f *facts) startable() []int32 {
-	return lo.Without(f.offline(), lo.FromPtr(f.Recovery).WrittenOff...)
+func (f *Facts) startable() []int32 {
+	return lo.Without(f.offline(), f.Extension.WrittenOff...)
 }
 
-func (f *facts) hasDiverged() bool { return len(f.divergence.partitions) > 0 }
+// HasDiverged reports whether a replica has records that its leader lacks.
+func (f *Facts) HasDiverged() bool { return len(f.Divergence.partitions) > 0 }
 
-// canRescue reports whether followers have the only copy of some logs, and can be made the leaders now.
-func (f *facts) canRescue() bool { return f.divergence.rescue.Goal == advice.KeepSoleCopies }
-
-// isOvertaken reports whether brokers of the old site returned during an unfinished failover, and must be stopped
-// again; see [state.State.ReturnedEarly].
-func (f *facts) isOvertaken() bool { return f.Recovery != nil && len(f.Recovery.ReturnedEarly) > 0 }
+// CanRescue reports whether followers have the only copy of some logs, and can be made the leaders now.
+func (f *Facts) CanRescue() bool { return f.advisor.Rescue.Goal == advice.KeepSoleCopies }
 
 // quorumNeeds reports whether the controller quorum is known to be lost without the node.
-func (f *facts) quorumNeeds(id int32) bool {
-	return f.snapshot.Quorum != nil && !health.QuorumSurvives(f.snapshot, []int32{id})
+func (f *Facts) quorumNeeds(id int32) bool {
+	return f.Snapshot.Quorum != nil && !health.QuorumSurvives(f.Snapshot, []int32{id})
 }
 
 // exempt reports whether the partition's topic is intentionally unprotected.
-func (f *facts) exempt(p health.Partition) bool {
-	return slices.Contains(f.options.IgnoreTopics, p.Topic.Name) || f.snapshot.Observers.Exempt(p.Topic.Name)
+func (f *Facts) exempt(p health.Partition) bool {
+	return slices.Contains(f.options.IgnoreTopics, p.Topic.Name) || f.Snapshot.Observers.Exempt(p.Topic.Name)
 }
 
 // listsBroker reports whether the topic's observer list may include a broker of the cluster.
-func (f *facts) listsBroker(topic string) bool {
-	return slices.ContainsFunc(f.snapshot.Brokers, f.snapshot.Observers.Of(topic).List.Value.MayContain)
+func (f *Facts) listsBroker(topic string) bool {
+	return slices.ContainsFunc(f.Snapshot.Brokers, f.Snapshot.Observers.Of(topic).List.Value.MayContain)
 }
 
 // topicsToProtect returns the arguments for 'protect --all' with the ignored topics excluded. It omits ignored topics
 // that do not exist, because the protect command would reject their names.
-func (f *facts) topicsToProtect() advice.Targets {
-	exists := func(topic string, _ int) bool { return f.snapshot.Topic(topic) != nil }
+func (f *Facts) topicsToProtect() advice.Targets {
+	exists := func(topic string, _ int) bool { return f.Snapshot.Topic(topic) != nil }
 	return advice.Targets{IgnoredTopics: lo.Filter(f.options.IgnoreTopics, exists)}
 }
 
 // refusalOf returns the error with which a command that changes the placement would be refused now, or nil.
-func (f *facts) refusalOf(step advice.Step) (err error) {
+func (f *Facts) refusalOf(step advice.Step) (err error) {
 	t := step.Targets
 	roles := operate.Request{Brokers: t.Brokers, Racks: t.Racks, IgnoreFile: t.IgnoreFile}
 	switch step.Kind {
-	case advice.Switchover:
-		err = operate.CheckFailback(f.snapshot)
 	case advice.Demote:
 		roles.Topics = t.Topics
-		_, err = operate.PlanDemotion(f.snapshot, roles)
+		_, err = operate.PlanDemotion(f.Snapshot, roles)
 	case advice.Protect:
 		request := operate.ProtectRequest{
 			Topics: operate.TopicSelection{Named: t.Topics, Ignored: t.IgnoredTopics},
@@ -139,13 +135,17 @@ func (f *facts) refusalOf(step advice.Step) (err error) {
 			Count:  kafka.Value[int]{Value: t.Observers, Known: t.Observers > 0},
 		}
 		// Planning every move takes seconds on a large cluster. One partition shows whether a topic's shape can be met.
-		sample := *f.snapshot
+		sample := *f.Snapshot
 		sample.Topics = lo.Map(sample.Topics, func(t kafka.Topic, _ int) kafka.Topic {
 			t.Partitions = t.Partitions[:min(1, len(t.Partitions))]
 			return t
 		})
 		if _, err = operate.PlanProtection(&sample, request); err != nil {
-			_, err = operate.PlanProtection(f.snapshot, request)
+			_, err = operate.PlanProtection(f.Snapshot, request)
+		}
+	default:
+		if f.advisor.Refusal != nil {
+			err = f.advisor.Refusal(step)
 		}
 	}
 	return err
@@ -153,8 +153,8 @@ func (f *facts) refusalOf(step advice.Step) (err error) {
 
 // alwaysFor returns the arguments that set the promotion policy "always" on the topics. With ZooKeeper or the minimal
 // profile, the policy can only be set for the whole cluster.
-func (f *facts) alwaysFor(topics []string) advice.Targets {
-	if f.snapshot.Observers.ZooKeeper || f.minimal {
+func (f *Facts) alwaysFor(topics []string) advice.Targets {
+	if !f.Features.Overrides {
 		topics = nil
 	}
 	return advice.Targets{Policy: string(kafka.Always), Topics: topics}
@@ -162,49 +162,49 @@ func (f *facts) alwaysFor(topics []string) advice.Targets {
 
 // canAddSpareTo reports whether 'protect --all' would give the topic a spare full replica, that is, more full replicas
 // than min.insync.replicas.
-func (f *facts) canAddSpareTo(topic string) bool {
-	t := f.snapshot.Topic(topic)
-	p := health.PartitionsOf(f.snapshot, t)[0]
+func (f *Facts) canAddSpareTo(topic string) bool {
+	t := f.Snapshot.Topic(topic)
+	p := health.PartitionsOf(f.Snapshot, t)[0]
 	return !f.exempt(p) && f.planner != nil && f.planner.ShapeOf(t).Counts().Full > p.MinISR()
 }
 
-// leaderless refers to the partitions without a leader, by name if there is only one.
-func (f *facts) leaderless() advice.Partitions {
+// LeaderlessPartitions refers to the partitions without a leader, by name if there is only one.
+func (f *Facts) LeaderlessPartitions() advice.Partitions {
 	if f.Leaderless == 1 {
-		return advice.Partitions{Count: 1, Name: f.partitionsWhere(isLeaderless)[0]}
+		return advice.Partitions{Count: 1, Name: f.PartitionsWhere(isLeaderless)[0]}
 	}
 	return advice.Partitions{Count: f.Leaderless}
 }
 
-func (f *facts) outage() triage.Outage {
+func (f *Facts) outage() triage.Outage {
 	isPromotable := func(b Broker, _ int) (int32, bool) { return b.ID, b.Alive && b.Observer }
-	awaited := lo.Intersect(f.startable(), elect.Awaited(f.snapshot, f.election)) // their start deletes records
+	awaited := lo.Intersect(f.startable(), elect.Awaited(f.Snapshot, f.election)) // their start deletes records
 	return triage.Outage{
-		Snapshot:   f.snapshot,
-		Recovery:   f.Recovery,
-		Leaderless: f.leaderless(),
-		Startable:  append(lo.Without(f.startable(), awaited...), awaited...),
-		Promotable: lo.FilterMap(f.Brokers, isPromotable),
-		Stalled:    brokersOf(f.faultsWhere(isStalled)),
+		Snapshot:       f.Snapshot,
+		StartCondition: f.Extension.StartCondition,
+		Leaderless:     f.LeaderlessPartitions(),
+		Startable:      append(lo.Without(f.startable(), awaited...), awaited...),
+		Promotable:     lo.FilterMap(f.Brokers, isPromotable),
+		Stalled:        brokersOf(f.faultsWhere(isStalled)),
 	}
 }
 
-// restartSteps returns a step to restart each broker. If a restart would lose the controller quorum, the
+// RestartSteps returns a step to restart each broker. If a restart would lose the controller quorum, the
 // step is to check the broker's server log instead.
-func (f *facts) restartSteps(brokers []int32, condition advice.Condition) []advice.Step {
+func (f *Facts) RestartSteps(brokers []int32, condition advice.Condition) []advice.Step {
 	return lo.Map(brokers, func(id int32, _ int) advice.Step {
 		if f.quorumNeeds(id) {
 			forecast := advice.Forecast{Effect: advice.AvoidsQuorumLoss}
 			return advice.Step{Kind: advice.CheckServerLog, Targets: onBrokers(id), Forecast: forecast}
 		}
-		forecast := advice.Forecast{Condition: condition, WritesPause: max(f.byID[id].Stops, f.byID[id].Leaderless)}
+		forecast := advice.Forecast{Condition: condition, WritesPause: max(f.ByID[id].Stops, f.ByID[id].Leaderless)}
 		return advice.Step{Kind: advice.RestartBrokers, Targets: onBrokers(id), Forecast: forecast}
 	})
 }
 
 // isPlacedLikeObserver reports whether, in each of its assignments, the broker is preceded by at least
 // min.insync.replicas replicas and followed only by observers. It ignores intentionally unprotected topics.
-func (f *facts) isPlacedLikeObserver(broker int32) bool {
+func (f *Facts) isPlacedLikeObserver(broker int32) bool {
 	exceptions := f.topicsWhere(func(p health.Partition) bool {
 		i := slices.Index(p.Replicas, broker)
 		return i >= 0 && !f.exempt(p) && (i < p.MinISR() || !lo.EveryBy(p.Replicas[i+1:], p.Lists))
@@ -214,7 +214,7 @@ func (f *facts) isPlacedLikeObserver(broker int32) bool {
 
 // lacksObserversBeside reports whether the layout can no longer be met, or all of the broker's partitions have too few
 // observers.
-func (f *facts) lacksObserversBeside(broker int32) bool {
+func (f *Facts) lacksObserversBeside(broker int32) bool {
 	protected := f.topicsWhere(func(p health.Partition) bool {
 		wanted := max(1, p.Settings().Count.Value)
 		return slices.Contains(p.Replicas, broker) && lo.CountBy(p.Replicas, p.IsObserver) >= wanted
@@ -254,3 +254,20 @@ func insert[T cmp.Ordered](set []T, v T) []T {
 }
 
 func sortedUnion(a, b []int32) []int32 { return slices.Sorted(slices.Values(lo.Union(a, b))) }
+
+// OfflineOutsiders returns the offline replicas of leaderless partitions that Kafka would not elect by itself.
+func (f *Facts) OfflineOutsiders() []int32 {
+	replicas, _ := f.ReplicasWhere(func(p health.Partition, _ int32) bool { return !p.HasLeader() })
+	return lo.Without(lo.Intersect(replicas, f.startable()), f.LastInSync...)
+}
+
+// AllStalledBrokers returns the brokers on which a replica has stopped fetching for an unknown reason.
+func (f *Facts) AllStalledBrokers() []int32 { return f.stalledBrokers(f.faults) }
+
+// MayBeOutdone reports whether an offline full replica may have a better log than a diverged one.
+func (f *Facts) MayBeOutdone() bool {
+	return slices.ContainsFunc(f.faults, func(r fault) bool {
+		isAbsent := func(id int32) bool { return r.partition.IsOffline(id) && !r.partition.IsObserver(id) }
+		return isDiverged(r) && !r.observer && slices.ContainsFunc(r.partition.Replicas, isAbsent)
+	})
+}

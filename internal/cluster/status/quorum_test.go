@@ -4,9 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/framework/kafkatest"
@@ -16,46 +14,6 @@ import (
 //
 //	controllers 1 2!  the voters of the quorum; "!" marks an offline voter
 //	ends=1:9,4:8      the log ends at offset 9 on broker 1 and at 8 on broker 4; other logs are unknown
-
-// A quorum recovery leaves one controller, and stores the former number of voters in note.former-voters. Status is
-// degraded until the quorum can survive a failure again.
-func TestRecoveredQuorum(t *testing.T) {
-	const recovered = "\nconfig note.former-voters=3"
-	tests := []struct {
-		name    string
-		cluster string
-		want    status.Severity
-	}{
-		{
-			name:    "degraded with one of formerly three controllers",
-			cluster: "controllers 103" + recovered,
-			want:    status.Degraded,
-		},
-		{
-			name:    "degraded with two of formerly three controllers",
-			cluster: "controllers 102 103" + recovered,
-			want:    status.Degraded,
-		},
-		{
-			name:    "OK with three of formerly five controllers",
-			cluster: "controllers 1 2 3\nconfig note.former-voters=5",
-			want:    status.OK,
-		},
-		{name: "OK once all three controllers are back", cluster: "controllers 101 102 103" + recovered, want: status.OK},
-		{name: "OK with one controller if there was no recovery", cluster: "controllers 103", want: status.OK},
-	}
-	for _, test := range tests {
-		t.Run(test.name, func(t *testing.T) {
-			s := kafkatest.Snapshot(t, brokers+"orders-0 replicas=1,2,3,4 isr=1,2,3 ends=1:9,2:9,3:9,4:9\n"+test.cluster)
-			report := status.NewReport(s, status.Options{})
-			require.Equal(t, test.want, report.Verdict, report.Headline)
-			if test.want == status.Degraded {
-				require.NotEmpty(t, report.Advice)
-				assert.Equal(t, advice.HelpControllers, report.Advice[0].Steps[0].Kind)
-			}
-		})
-	}
-}
 
 func TestQuorum(t *testing.T) {
 	tests := []struct {

@@ -42,9 +42,9 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 
 	// A throttle harms no healthy cluster, and watch removes its own. Advice to cancel would look like a fault.
 	for i, finding := range r.Findings {
-		if finding.ID == ownThrottle && r.Verdict == OK {
+		if finding.ID == OwnThrottle && r.Verdict == OK {
 			r.Findings[i].Advice = nil
-			r.Findings[i].explain("A replication throttle from observerctl is still set. A running watch removes its own, "+
+			r.Findings[i].Explain("A replication throttle from observerctl is still set. A running watch removes its own, "+
 				"and %s removes the others.", advice.Step{Kind: advice.CancelReassignment})
 		}
 	}
@@ -55,15 +55,15 @@ func NewReport(s *kafka.Snapshot, o Options) *Report {
 	if f.patchErr == nil {
 		r.Advice = chooseAdvice(f, r.Findings)
 		advised = lo.FlatMap(r.Advice, func(p advice.Procedure, _ int) []advice.Step { return p.Steps })
-		r.Advice = triage.Complete(s, r.Advice)
+		r.Advice = triage.Complete(s, f.Extension.History, r.Advice)
 		r.DoNot = warnings(f, advised)
-	} else if repair := r.Findings.adviceOf(rolesAmbiguous); len(repair) > 0 {
+	} else if repair := r.Findings.adviceOf(RolesAmbiguous); len(repair) > 0 {
 		advised = repair
 		r.Advice = []advice.Procedure{{Goal: advice.Repair, Steps: advised}}
 	}
 	for i, finding := range r.Findings {
 		chosen := lo.Filter(finding.Advice, func(s advice.Step, _ int) bool { return containsStep(advised, s) })
-		r.Findings[i].Advice = triage.CompleteSteps(s, chosen)
+		r.Findings[i].Advice = triage.CompleteSteps(s, f.Extension.History, chosen)
 		copyLogsFirst(f, r.Findings, r.Findings[i].Advice)
 	}
 	for _, procedure := range r.Advice {
@@ -102,6 +102,7 @@ func (r *Report) Availability() string {
 // A title begins a headline.
 type title string
 
+// The titles. An [Extension] can use the exported ones.
 const (
 	writesFailing     title = "WRITES ARE FAILING"
 	writesHanging     title = "WRITES ARE HANGING"
@@ -110,8 +111,8 @@ const (
 	logsLost          title = "LEADERS LOST THEIR LOGS"
 	recordsLost       title = "RECORDS WERE LOST"
 	writesMayFail     title = "WRITES MAY FAIL"
-	recoveryOpen      title = "RECOVERY IS OPEN"
-	degraded          title = "DEGRADED"
+	TitleRecoveryOpen title = "RECOVERY IS OPEN"
+	TitleDegraded     title = "DEGRADED"
 	protectionUnknown title = "PROTECTION IS UNKNOWN"
 	viewPartial       title = "STATE IS UNKNOWN"
 	noPartitions      title = "NO PARTITIONS"
@@ -120,11 +121,11 @@ const (
 // titles ranks the titles, the most important first. It selects the headline among findings of the same severity.
 var titles = []title{
 	writesFailing, writesHanging, cannotReach, noController, logsLost, recordsLost,
-	writesMayFail, recoveryOpen, degraded, viewPartial, protectionUnknown, noPartitions,
+	writesMayFail, TitleRecoveryOpen, TitleDegraded, viewPartial, protectionUnknown, noPartitions,
 }
 
 // verdict returns the worst severity, and a headline for the most important finding with that severity.
-func verdict(f *facts, findings Findings) (Severity, string) {
+func verdict(f *Facts, findings Findings) (Severity, string) {
 	for _, severity := range slices.Backward(Verdicts) {
 		if worst := findings.With(severity); len(worst) > 0 {
 			return severity, headline(f, worst)
@@ -136,9 +137,9 @@ func verdict(f *facts, findings Findings) (Severity, string) {
 	return OK, "HEALTHY   writes work, and all observers are caught up"
 }
 
-func headline(f *facts, worst Findings) string {
+func headline(f *Facts, worst Findings) string {
 	for _, t := range titles {
-		summaries := lo.FilterMap(worst, func(w Finding, _ int) (string, bool) { return w.Summary, w.title == t })
+		summaries := lo.FilterMap(worst, func(w Finding, _ int) (string, bool) { return w.Summary, w.Title == t })
 		if len(summaries) > 0 {
 			return string(t) + "   " + strings.Join(summaries, ", ")
 		}
@@ -146,10 +147,11 @@ func headline(f *facts, worst Findings) string {
 	if worst[0].Severity == Unknown {
 		return "NO FAILURE FOUND   but not everything could be read"
 	}
-	return strings.ToUpper(string(worst[0].Severity)) + "   " + whileWritesWork(f, worst[0].Summary)
+	return strings.ToUpper(string(worst[0].Severity)) + "   " + WhileWritesWork(f, worst[0].Summary)
 }
 
-func whileWritesWork(f *facts, problem string) string {
+// WhileWritesWork puts "writes work, but" before a problem, if they do.
+func WhileWritesWork(f *Facts, problem string) string {
 	if f.Writable < f.Partitions {
 		return problem
 	}
@@ -158,23 +160,24 @@ func whileWritesWork(f *facts, problem string) string {
 
 // withoutDistractions removes the findings of severity [Risk] during an incident. It also removes the findings about
 // placement if an observer seems to have lost its broker.rack, because they would count it as a full replica.
-func withoutDistractions(f *facts, findings Findings) Findings {
-	inIncident := len(findings.With(Failing)) > 0 || f.hasDiverged() || f.switchover != nil || findings.has(electionDue)
+func withoutDistractions(f *Facts, findings Findings) Findings {
+	rolesAreChanging := f.Extension.IsSwitching || findings.has(ElectionDue)
+	inIncident := len(findings.With(Failing)) > 0 || f.HasDiverged() || rolesAreChanging
 	return lo.Reject(findings, func(finding Finding, _ int) bool {
-		return finding.Severity == Risk && inIncident || finding.stage == placementStage && findings.has(brokerWithoutRack)
+		return finding.Severity == Risk && inIncident || finding.stage == PlacementStage && findings.has(BrokerWithoutRack)
 	})
 }
 
 // chooseAdvice selects and orders the advice of the findings, so that the most urgent problem is solved first.
-func chooseAdvice(f *facts, findings Findings) []advice.Procedure {
-	if election := findings.adviceOf(electionDue); len(election) > 0 {
+func chooseAdvice(f *Facts, findings Findings) []advice.Procedure {
+	if election := findings.adviceOf(ElectionDue); len(election) > 0 {
 		return []advice.Procedure{{Goal: advice.Repair, Steps: election}}
 	}
-	if f.canRescue() {
-		return []advice.Procedure{f.divergence.rescue}
+	if f.CanRescue() {
+		return []advice.Procedure{f.advisor.Rescue}
 	}
-	if len(f.divergence.restore) > 0 && !f.snapshot.NoController {
-		return f.divergence.restore
+	if len(f.advisor.Restore) > 0 && !f.Snapshot.NoController {
+		return f.advisor.Restore
 	}
 
 	// During an outage, the steps are alternative ways to end it, so each becomes its own procedure. Otherwise, all steps
@@ -184,7 +187,7 @@ func chooseAdvice(f *facts, findings Findings) []advice.Procedure {
 		return step.Forecast.Condition == advice.IfGoneForGood
 	})
 	stepsPerProcedure := max(1, len(steps))
-	if f.rejecting() > 0 || f.snapshot.NoController {
+	if f.rejecting() > 0 || f.Snapshot.NoController {
 		stepsPerProcedure = 1
 	}
 
@@ -197,34 +200,34 @@ func chooseAdvice(f *facts, findings Findings) []advice.Procedure {
 	}
 	procedures = append(procedures, writeOff...)
 	// Add the steps that preserve the logs of which only observers have a copy.
-	if len(f.divergence.rescue.Steps) > 0 {
-		procedures = append(procedures, f.divergence.rescue)
+	if len(f.advisor.Rescue.Steps) > 0 {
+		procedures = append(procedures, f.advisor.Rescue)
 	}
 	return procedures
 }
 
-func chooseSteps(f *facts, findings Findings) []advice.Step {
-	repairs := findings.in(nodeStage, replicaStage, recoveryStage).advice()
-	cleanup := findings.in(configStage).advice()
+func chooseSteps(f *Facts, findings Findings) []advice.Step {
+	repairs := findings.in(NodeStage, ReplicaStage, RecoveryStage).advice()
+	cleanup := findings.in(ConfigStage).advice()
 	switch {
-	case f.snapshot.Observers.Unknown && findings.has(permissionMissing): // other advice would be a guess
+	case f.Snapshot.Observers.Unknown && findings.has(permissionMissing): // other advice would be a guess
 		return findings.adviceOf(permissionMissing)
-	case f.snapshot.NoController: // nothing else can be done without a controller
-		return findings.adviceOf(controllerUnresponsive, quorumLost)
+	case f.Snapshot.NoController: // nothing else can be done without a controller
+		return findings.adviceOf(ControllerUnresponsive, NoQuorum)
 	case f.rejecting() > 0:
 		return outageSteps(f, findings)
-	case f.hasDiverged() && !f.Recovery.IsBlocked():
-		return slices.Concat(findings.in(nodeStage).advice(), findings.adviceOf(replicaDiverged))
+	case f.HasDiverged() && !f.Extension.IsBlocked:
+		return slices.Concat(findings.in(NodeStage).advice(), findings.adviceOf(ReplicaDiverged))
 	case f.Hanging > 0:
-		return findings.in(nodeStage, replicaStage).advice()
-	case len(findings.adviceOf(switchoverOpen)) > 0:
-		return findings.adviceOf(leaderNotFetched, leaderIsolated, switchoverOpen)
-	case f.switchover != nil || f.election != nil || findings.has(brokerWithoutRack):
+		return findings.in(NodeStage, ReplicaStage).advice()
+	case len(findings.adviceOf(SwitchoverOpen)) > 0:
+		return findings.adviceOf(LeaderNotFetched, LeaderIsolated, SwitchoverOpen)
+	case f.Extension.IsSwitching || f.election != nil || findings.has(BrokerWithoutRack):
 		// The brokers' current roles are temporary or wrong, so advice on replica placement would be wrong too.
 		return repairs
-	case len(findings.adviceOf(drainOpen)) > 0: // a drain also waits for the copies, and removes their throttle
-		return slices.Concat(findings.adviceOf(drainOpen), repairs, cleanup)
-	case needsRepair(f), f.needsFailback && (f.Recovery != nil || len(f.faults)+len(f.Quorum.offline()) > 0):
+	case len(findings.adviceOf(DrainOpen)) > 0: // a drain also waits for the copies, and removes their throttle
+		return slices.Concat(findings.adviceOf(DrainOpen), repairs, cleanup)
+	case needsRepair(f), f.Extension.NeedsFailback && (f.Extension.IsOpen || len(f.faults)+len(f.Quorum.offline()) > 0):
 		return slices.Concat(repairs, cleanup)
 	}
 
@@ -232,17 +235,17 @@ func chooseSteps(f *facts, findings Findings) []advice.Step {
 	// advice for the remaining ones. If a command would be refused, its finding explains why.
 	var refused []advice.Step
 	for i, finding := range findings {
-		if finding.stage != placementStage || len(finding.Advice) == 0 || containsStep(refused, finding.Advice[0]) {
+		if finding.stage != PlacementStage || len(finding.Advice) == 0 || containsStep(refused, finding.Advice[0]) {
 			continue
 		}
 		refusal := f.refusalOf(finding.Advice[0])
-		if refusal == nil && f.needsFailback { // the failback replaces the lists that the cleanup would edit
+		if refusal == nil && f.Extension.NeedsFailback { // the failback replaces the lists that the cleanup would edit
 			return slices.Concat(repairs, finding.Advice)
 		}
 		if refusal == nil {
 			return slices.Concat(repairs, finding.Advice, cleanup)
 		}
-		findings[i].explainRefusal(finding.Advice[0], refusal)
+		findings[i].ExplainRefusal(finding.Advice[0], refusal)
 		refused = append(refused, finding.Advice[0])
 	}
 	return slices.Concat(repairs, cleanup)
@@ -250,7 +253,7 @@ func chooseSteps(f *facts, findings Findings) []advice.Step {
 
 // needsRepair reports whether advice on placement must wait until the replicas are healthy. Offline and stalled
 // replicas would block a reassignment. The advice could also demote a promoted observer that an ISR still needs.
-func needsRepair(f *facts) bool {
+func needsRepair(f *Facts) bool {
 	return f.UnderReplicated > 0 || slices.ContainsFunc(f.Brokers, func(b Broker) bool {
 		return b.Conditions[health.Offline]+b.Conditions[health.Stalled] > 0 || b.InSync > 0 && !f.responds(b.ID)
 	})
@@ -258,28 +261,28 @@ func needsRepair(f *facts) bool {
 
 // outageSteps lists the ways to make partitions accept writes again. Those that can lose records or drop a guarantee
 // come last.
-func outageSteps(f *facts, findings Findings) []advice.Step {
+func outageSteps(f *Facts, findings Findings) []advice.Step {
 	// Automatic promotion is the quickest way, unless it has to wait for an observer, or records are at stake.
-	atOnce, later := lo.FilterReject(findings.adviceOf(belowMinISR), func(step advice.Step, _ int) bool {
-		return step.Kind == advice.SetPolicy && step.Forecast.WritesResume > 0 && f.Leaderless == 0 && !f.hasDiverged()
+	atOnce, later := lo.FilterReject(findings.adviceOf(BelowMinISR), func(step advice.Step, _ int) bool {
+		return step.Kind == advice.SetPolicy && step.Forecast.WritesResume > 0 && f.Leaderless == 0 && !f.HasDiverged()
 	})
-	steps := slices.Concat(findings.adviceOf(leaderNotFetched, leaderIsolated), atOnce, f.outage().StartSteps(), later,
-		findings.adviceOf(brokerWrittenOff))
-	if len(steps) == 0 || findings.has(logDirectoryFailed) || f.Refused.MaxLag+f.Hanging > 0 {
-		steps = append(steps, findings.in(replicaStage).advice()...)
+	steps := slices.Concat(findings.adviceOf(LeaderNotFetched, LeaderIsolated), atOnce, f.outage().StartSteps(), later,
+		findings.adviceOf(BrokerWrittenOff))
+	if len(steps) == 0 || findings.has(LogDirectoryFailed) || f.Refused.MaxLag+f.Hanging > 0 {
+		steps = append(steps, findings.in(ReplicaStage).advice()...)
 	}
 
 	switch {
 	case f.Leaderless > 0:
-		steps = append(steps, findings.adviceOf(noLeader)...)
-	case f.hasDiverged() && len(steps) == 0: // an offline replica may have the best log
-		steps = slices.Concat(findings.in(nodeStage).advice(), findings.adviceOf(replicaDiverged))
-	case f.hasDiverged():
-		steps = append(steps, findings.adviceOf(replicaDiverged)...)
+		steps = append(steps, findings.adviceOf(NoLeader)...)
+	case f.HasDiverged() && len(steps) == 0: // an offline replica may have the best log
+		steps = slices.Concat(findings.in(NodeStage).advice(), findings.adviceOf(ReplicaDiverged))
+	case f.HasDiverged():
+		steps = append(steps, findings.adviceOf(ReplicaDiverged)...)
 	case len(steps) == 0:
-		steps = findings.in(nodeStage).advice()
+		steps = findings.in(NodeStage).advice()
 	}
-	return append(steps, findings.adviceOf(maxLagExceeded, leaseExpired)...)
+	return append(steps, findings.adviceOf(MaxLagExceeded, LeaseExpired)...)
 }
 
 // withoutRepetitions keeps the last occurrence of each step.

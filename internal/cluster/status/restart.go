@@ -32,7 +32,7 @@ type RestartCheck struct {
 var restartChecks = []struct {
 	id       ID
 	severity Severity
-	run      func(f *facts, ids []int32) *Finding
+	run      func(f *Facts, ids []int32) *Finding
 }{
 	{"restart-loses-quorum", Failing, checkRestartLosesQuorum},
 	{"restart-without-leader", Failing, checkRestartWithoutLeader},
@@ -62,15 +62,15 @@ func CanRestart(s *kafka.Snapshot, ids []int32, o Options) (*RestartCheck, error
 	for _, id := range ids {
 		mayBeVoter := f.Quorum.State == QuorumLost || f.Quorum.State == QuorumUnknown || f.Quorum.hasVoter(id)
 		switch {
-		case f.byID[id] != nil || mayBeVoter:
+		case f.ByID[id] != nil || mayBeVoter:
 		case f.Quorum.State == QuorumZooKeeper:
 			return nil, errkind.Invalid.Errorf("there is no broker %d; the cluster has %s. A KRaft controller cannot be "+
 				"checked during a migration, until all brokers have left ZooKeeper mode. Before you restart one, check that "+
 				"the other controllers are running and have caught up", id,
-				textutil.Brokers(slices.Sorted(maps.Keys(f.byID))))
+				textutil.Brokers(slices.Sorted(maps.Keys(f.ByID))))
 		default:
 			return nil, errkind.Invalid.Errorf("there is no broker or controller %d; the cluster has %s", id,
-				textutil.Brokers(slices.Sorted(maps.Keys(f.byID))))
+				textutil.Brokers(slices.Sorted(maps.Keys(f.ByID))))
 		}
 	}
 
@@ -87,7 +87,7 @@ func CanRestart(s *kafka.Snapshot, ids []int32, o Options) (*RestartCheck, error
 		switch {
 		case blocks:
 			result.Blockers = append(result.Blockers, finding)
-		case finding.ID == clockAhead || finding.ID == clockBehind || finding.ID == topicsExcluded:
+		case finding.ID == ClockAhead || finding.ID == ClockBehind || finding.ID == topicsExcluded:
 			result.Risks = append(result.Risks, finding)
 		}
 	}
@@ -111,53 +111,53 @@ func CanRestart(s *kafka.Snapshot, ids []int32, o Options) (*RestartCheck, error
 	return result, nil
 }
 
-func blocksRestart(f *facts, finding Finding, ids []int32) bool {
+func blocksRestart(f *Facts, finding Finding, ids []int32) bool {
 	switch finding.blocks {
 	case otherRestarts:
 		isAdvised := len(ids) == 1 && advisesRestart(finding.Advice, ids[0])
 		// A problem on another node blocks the restart only if that node is a controller or hosts replicas.
 		return !isAdvised && slices.ContainsFunc(lo.Without(finding.Nodes, ids...), func(id int32) bool {
-			return f.Quorum.hasVoter(id) || lo.FromPtr(f.byID[id]).Replicas > 0
+			return f.Quorum.hasVoter(id) || lo.FromPtr(f.ByID[id]).Replicas > 0
 		})
 	case brokerRestarts:
-		return slices.ContainsFunc(ids, func(id int32) bool { return f.snapshot.Broker(id).Alive })
+		return slices.ContainsFunc(ids, func(id int32) bool { return f.Snapshot.Broker(id).Alive })
 	}
 	return finding.blocks == allRestarts
 }
 
-func checkRestartLosesQuorum(f *facts, ids []int32) *Finding {
+func checkRestartLosesQuorum(f *Facts, ids []int32) *Finding {
 	switch {
-	case health.QuorumSurvives(f.snapshot, ids):
+	case health.QuorumSurvives(f.Snapshot, ids):
 		return nil
-	case f.snapshot.Quorum == nil:
-		return new(Finding).explain("The controller quorum is %s.", f.Quorum.State)
-	case len(f.snapshot.Quorum.Voters) < 3:
-		return new(Finding).explain("The controller quorum would be lost. With fewer than three controllers, waiting " +
+	case f.Snapshot.Quorum == nil:
+		return new(Finding).Explain("The controller quorum is %s.", f.Quorum.State)
+	case len(f.Snapshot.Quorum.Voters) < 3:
+		return new(Finding).Explain("The controller quorum would be lost. With fewer than three controllers, waiting " +
 			"does not help. Add controllers, or accept that no leader or ISR can change during the restart.")
 	}
-	return new(Finding).explain("The controller quorum would be lost.")
+	return new(Finding).Explain("The controller quorum would be lost.")
 }
 
-func checkRestartWithoutLeader(f *facts, ids []int32) *Finding {
-	return aboutPartitions(f.partitionsWhere(atStake(f, ids, isLeaderless)), "There is no leader for %s.")
+func checkRestartWithoutLeader(f *Facts, ids []int32) *Finding {
+	return aboutPartitions(f.PartitionsWhere(atStake(f, ids, isLeaderless)), "There is no leader for %s.")
 }
 
 // checkRestartLosesRecords finds the partitions in which a replica that starts late could take over as the leader.
-func checkRestartLosesRecords(f *facts, ids []int32) *Finding {
+func checkRestartLosesRecords(f *Facts, ids []int32) *Finding {
 	return ifExplained(f.describeLateStart(func(p health.Partition, id int32) bool {
-		startsLate := p.Log(id).StartsLate || f.Recovery.IsIncomplete(p.PartitionID(), id)
-		return startsLate && mayTakeOver(p, id, ids)
+		isIncomplete := f.Extension.IsIncomplete != nil && f.Extension.IsIncomplete(p.PartitionID(), id)
+		return (p.Log(id).StartsLate || isIncomplete) && mayTakeOver(p, id, ids)
 	}))
 }
 
 // checkRestartShortensRetention finds the partitions in which a broker that keeps less than the leader could take over.
-func checkRestartShortensRetention(f *facts, ids []int32) *Finding {
+func checkRestartShortensRetention(f *Facts, ids []int32) *Finding {
 	finding := f.describeShortRetention(func(p health.Partition, id int32) (health.Shortfall, bool) {
 		shortfall, found := p.KeepsLess(id, p.Leader)
 		return shortfall, found && mayTakeOver(p, id, ids)
 	})
 	for _, step := range finding.Advice {
-		finding.explain("First run %s.", step)
+		finding.Explain("First run %s.", step)
 	}
 	return ifExplained(finding)
 }
@@ -172,7 +172,7 @@ func mayTakeOver(p health.Partition, broker int32, stopping []int32) bool {
 	return !p.IsObserver(broker) || p.InISR(broker) && lo.EveryBy(lo.Without(p.ISR, stopping...), p.IsObserver)
 }
 
-func checkRestartExceedsMaxLag(f *facts, ids []int32) *Finding {
+func checkRestartExceedsMaxLag(f *Facts, ids []int32) *Finding {
 	exceeds := atStake(f, ids, func(p health.Partition) bool {
 		// If no remote copy keeps up but the leader still accepts writes, some lagging copy is still within the lag limit.
 		// That may be any remote copy that still fetches, so block the restart of each of them.
@@ -184,10 +184,10 @@ func checkRestartExceedsMaxLag(f *facts, ids []int32) *Finding {
 		}
 		return p.HasLeader() && p.ExceedsMaxLagAfter(health.Event{Lost: ids}) && !p.ExceedsMaxLagAfter(health.Event{})
 	})
-	finding := new(Finding).explainPartitions(f.partitionsWhere(exceeds),
+	finding := new(Finding).explainPartitions(f.PartitionsWhere(exceeds),
 		"Writes would fail on %s: no other remote copy satisfies observer.max.lag.ms.")
 	for _, topic := range f.topicsWhere(exceeds) {
-		first := health.PartitionsOf(f.snapshot, f.snapshot.Topic(topic))[0]
+		first := health.PartitionsOf(f.Snapshot, f.Snapshot.Topic(topic))[0]
 		addRemedy(finding, "Add a remote copy, or temporarily disable the lag limit with %s.", operate.DisableMaxLag(first))
 	}
 	return ifExplained(finding)
@@ -195,14 +195,14 @@ func checkRestartExceedsMaxLag(f *facts, ids []int32) *Finding {
 
 // checkRestartBelowMinISR finds partitions whose ISR would become too small. It ignores automatic promotion, because
 // writes fail until an observer has joined. It also ignores observers that may leave the ISR before the nodes stop.
-func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
+func checkRestartBelowMinISR(f *Facts, ids []int32) *Finding {
 	fails := atStake(f, ids, func(p health.Partition) bool {
 		isr := p.LastingISR()
 		return p.HasLeader() && lo.Some(isr, ids) && len(lo.Without(isr, ids...)) < p.MinISR()
 	})
 
 	var tooFew, several, noSpare, noSpareTopics, last, others []string
-	for p := range health.Partitions(f.snapshot) {
+	for p := range health.Partitions(f.Snapshot) {
 		switch {
 		case !fails(p):
 		case survivesNoRestart(p):
@@ -230,7 +230,7 @@ func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
 		switch {
 		case len(ids) == 1 && f.canAddSpareTo(topic):
 			addRemedy(finding, "%s adds one.", advice.Step{Kind: advice.Protect, Targets: f.topicsToProtect()})
-		case f.snapshot.Observers.Sets(topic, kafka.SettingPromotion):
+		case f.Snapshot.Observers.Sets(topic, kafka.SettingPromotion):
 			addRemedy(finding, keepInISR, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor([]string{topic})})
 		default:
 			addRemedy(finding, keepInISR, advice.Step{Kind: advice.SetPolicy, Targets: f.alwaysFor(nil)})
@@ -239,14 +239,14 @@ func checkRestartBelowMinISR(f *facts, ids []int32) *Finding {
 	return ifExplained(finding)
 }
 
-func checkRestartStopsExemptTopic(f *facts, ids []int32) *Finding {
-	names := f.partitionsWhere(func(p health.Partition) bool { return hosts(p, ids) && acceptsOutage(f, p) })
+func checkRestartStopsExemptTopic(f *Facts, ids []int32) *Finding {
+	names := f.PartitionsWhere(func(p health.Partition) bool { return hosts(p, ids) && acceptsOutage(f, p) })
 	return aboutPartitions(names, "Writes to %s stop until the broker is back. "+
 		"There is no spare replica, and the topic is intentionally unprotected.")
 }
 
-func checkRestartPausesProtection(f *facts, ids []int32) *Finding {
-	names := f.partitionsWhere(func(p health.Partition) bool {
+func checkRestartPausesProtection(f *Facts, ids []int32) *Finding {
+	names := f.PartitionsWhere(func(p health.Partition) bool {
 		observers := lo.Filter(p.Replicas, func(id int32, _ int) bool { return p.IsObserver(id) })
 		return hosts(p, observers) && lo.Every(ids, observers)
 	})
@@ -254,7 +254,7 @@ func checkRestartPausesProtection(f *facts, ids []int32) *Finding {
 }
 
 // atStake narrows the given predicate to the nodes' partitions that must stay writable during their restart.
-func atStake(f *facts, ids []int32, match func(health.Partition) bool) func(health.Partition) bool {
+func atStake(f *Facts, ids []int32, match func(health.Partition) bool) func(health.Partition) bool {
 	return func(p health.Partition) bool { return hosts(p, ids) && !acceptsOutage(f, p) && match(p) }
 }
 
@@ -269,11 +269,11 @@ func hosts(p health.Partition, ids []int32) bool {
 // min.insync.replicas, so restarting any of them stops writes.
 func survivesNoRestart(p health.Partition) bool { return len(p.Replicas) <= p.MinISR() }
 
-func acceptsOutage(f *facts, p health.Partition) bool { return survivesNoRestart(p) && f.exempt(p) }
+func acceptsOutage(f *Facts, p health.Partition) bool { return survivesNoRestart(p) && f.exempt(p) }
 
 // addRemedy adds a step, and a sentence in which %s is replaced by the step. It skips a step that was already added.
 func addRemedy(finding *Finding, sentence string, step advice.Step) {
 	if !containsStep(finding.Advice, step) {
-		finding.explain(sentence, step).advise(step.Kind, step.Targets, step.Forecast)
+		finding.Explain(sentence, step).Advise(step.Kind, step.Targets, step.Forecast)
 	}
 }

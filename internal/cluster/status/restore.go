@@ -83,13 +83,13 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure, obstacle
 	return alternatives, obstacles
 }
 
-func checkRestoreBlocked(f *facts) *Finding {
-	obstacles := f.divergence.obstacles
+func checkRestoreBlocked(f *Facts) *Finding {
+	obstacles := f.Divergence.obstacles
 	if len(obstacles) == 0 {
 		return nil
 	}
 	names := lo.FlatMap(obstacles, func(o obstacle, _ int) []string { return o.partitions })
-	return (&Finding{Partitions: names}).explain("Restoring %s needs a decision. For %s, %s.",
+	return (&Finding{Partitions: names}).Explain("Restoring %s needs a decision. For %s, %s.",
 		textutil.JoinFirst(names), obstacles[0].partitions[0], obstacles[0].reason)
 }
 
@@ -123,14 +123,14 @@ func acceptLoss(s *kafka.Snapshot) (step advice.Step, isPossible bool) {
 	return step, refusal == nil && len(plan.Replicas) > 0
 }
 
-func checkLossUncertain(f *facts) *Finding {
+func checkLossUncertain(f *Facts) *Finding {
 	faults := f.faultsWhere(mayBeCompaction)
 	if len(faults) == 0 {
 		return nil
 	}
 	names := lo.Uniq(lo.Map(faults, func(r fault, _ int) string { return r.partition.Name() }))
 	finding := &Finding{Nodes: brokersOf(faults), Partitions: names}
-	return finding.explain("Compaction could be the cause on %s, but only if its cleanup.policy has changed from "+
+	return finding.Explain("Compaction could be the cause on %s, but only if its cleanup.policy has changed from "+
 		"compact to delete during an absence of %s. Then nothing is lost, and a restore would delete newer records. "+
 		"Otherwise, the loss is real.", textutil.JoinFirst(names), textutil.Brokers(finding.Nodes))
 }

@@ -8,7 +8,6 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/textutil"
 )
 
@@ -39,11 +38,11 @@ type Summary struct {
 	Quorum          Quorum      `json:"quorum"`
 	// Drift is the difference from the layout that protect has stored, or null if there is no layout.
 	Drift *layout.Drift `json:"drift"`
-	// Recovery is what a failover, an election or a loss of records has left to do, or null.
-	Recovery  *state.Outstanding `json:"recovery"`
-	Brokers   []Broker           `json:"brokers"`
-	Racks     []RackImpact       `json:"racks"`
-	Observers ObserverSettings   `json:"observers"`
+	// Recovery is what the full profile has left to do after a failover or a loss of records, or null.
+	Recovery  any              `json:"recovery"`
+	Brokers   []Broker         `json:"brokers"`
+	Racks     []RackImpact     `json:"racks"`
+	Observers ObserverSettings `json:"observers"`
 	// Overrides lists the effective observer settings of each topic that overrides a cluster default.
 	Overrides []ObserverSettings `json:"overrides"`
 	// Trouble lists the partitions that reject writes or have diverged observers.

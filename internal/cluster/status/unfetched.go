@@ -12,7 +12,7 @@ type route struct{ follower, leader int32 }
 
 // blameLeaders sets f.unfetched, and removes the faults that these leaders explain. It judges all partitions of a
 // leader together, because each of them may reveal another stalled follower.
-func (f *facts) blameLeaders() {
+func (f *Facts) blameLeaders() {
 	stalled := map[route]bool{}
 	for _, r := range f.faultsWhere(isUnexplainedStall) {
 		stalled[route{follower: r.broker, leader: r.partition.Leader}] = true

@@ -10,11 +10,11 @@ import (
 )
 
 // warnings lists the operations that would make the situation worse. They do not contradict the advised steps.
-func warnings(f *facts, advised []advice.Step) []string {
-	if f.snapshot.QuorumCommits {
+func warnings(f *Facts, advised []advice.Step) []string {
+	if f.Snapshot.QuorumCommits {
 		return []string{"Do not stop a controller that responds: the quorum could be lost."}
 	}
-	if f.snapshot.NoController {
+	if f.Snapshot.NoController {
 		return []string{"Do not restart any broker: it could not register again."}
 	}
 
@@ -22,24 +22,24 @@ func warnings(f *facts, advised []advice.Step) []string {
 	warn := func(format string, args ...any) { all = append(all, fmt.Sprintf(format, args...)) }
 	// Do not warn against restarts if the advice is to shut down the current leaders. That is the case when followers
 	// must be elected to keep their records, and when the old site has returned during a failover.
-	if !f.canRescue() && !f.isOvertaken() {
+	if !f.CanRescue() && !f.Extension.IsOvertaken {
 		warnAgainstRestarts(f, advised, warn)
 	}
-	if len(f.lastInSync) > 0 {
-		warn("Do not start %s with %s: that would erase %s.", textutil.Brokers(f.lastInSync),
-			plural(len(f.lastInSync), "an empty disk", "empty disks"), f.leaderless())
+	if len(f.LastInSync) > 0 {
+		warn("Do not start %s with %s: that would erase %s.", textutil.Brokers(f.LastInSync),
+			plural(len(f.LastInSync), "an empty disk", "empty disks"), f.LeaderlessPartitions())
 	}
 	isDivergedObserver := func(r fault) bool { return isDiverged(r) && r.observer }
-	if ids := brokersOf(f.faultsWhere(isDivergedObserver)); len(ids) > 0 && !f.snapshot.GuardsAllReplicas() {
+	if ids := brokersOf(f.faultsWhere(isDivergedObserver)); len(ids) > 0 && !f.Snapshot.GuardsAllReplicas() {
 		warn("Do not promote observer %s while the leaders run: it would truncate the records that they lack.", anyOf(ids))
 	}
-	if len(f.Quorum.offline()) > 0 && health.SpareVoters(f.snapshot.Quorum) <= 0 {
+	if len(f.Quorum.offline()) > 0 && health.SpareVoters(f.Snapshot.Quorum) <= 0 {
 		warn("Do not stop another controller: the quorum would be lost.")
 	}
 	return all
 }
 
-func warnAgainstRestarts(f *facts, advised []advice.Step, warn func(string, ...any)) {
+func warnAgainstRestarts(f *Facts, advised []advice.Step, warn func(string, ...any)) {
 	led := f.Partitions - f.Leaderless
 	var voters, fragile []int32 // the brokers whose restart would leave partitions without a leader
 	most := 0
@@ -67,7 +67,7 @@ func warnAgainstRestarts(f *facts, advised []advice.Step, warn func(string, ...a
 		warn("Do not restart broker %d: it is the only in-sync replica of %s.", fragile[0], partitions(most))
 	}
 
-	onlyUnderReplicated := f.rejecting() == 0 && !f.hasDiverged() && f.UnderReplicated > 0
+	onlyUnderReplicated := f.rejecting() == 0 && !f.HasDiverged() && f.UnderReplicated > 0
 	if onlyUnderReplicated {
 		var stopping []int32
 		stops := 0

@@ -51,49 +51,11 @@ func DivergedReplicas(s *kafka.Snapshot, sel operate.Selector) (diverged []Diver
 	return diverged, incomplete
 }
 
-// Removals returns the assignments without the diverged replicas, which must be grouped by partition.
-func Removals(s *kafka.Snapshot, diverged []DivergedReplica) []kafka.Assignment {
-	var out []kafka.Assignment
-	for i, d := range diverged {
-		if i == 0 || diverged[i-1].PartitionID != d.PartitionID {
-			current := s.Partition(d.Topic, d.Partition).Replicas
-			out = append(out, kafka.Assignment{PartitionID: d.PartitionID, Replicas: current})
-		}
-
-		last := &out[len(out)-1]
-		last.Replicas = lo.Without(last.Replicas, d.Observer.Broker)
-	}
-	return out
-}
-
-// remainingWhere calls f for the non-diverged replicas of the diverged partitions, and returns the sorted brokers for
-// which f is true.
-func remainingWhere(s *kafka.Snapshot, diverged []DivergedReplica, f func(health.Partition, int32) bool) []int32 {
-	var brokers []int32
-	for _, a := range Removals(s, diverged) {
-		p, _ := health.Find(s, a.PartitionID)
-		for _, broker := range a.Replicas {
-			if f(p, broker) {
-				brokers = append(brokers, broker)
-			}
-		}
-	}
-
-	slices.Sort(brokers)
-	return slices.Compact(brokers)
-}
-
-// CompetingBrokers returns the brokers that must stop before the diverged replicas can be elected.
-func CompetingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
-	return remainingWhere(s, diverged, func(_ health.Partition, b int32) bool { return s.Broker(b).Alive })
-}
-
-// BlockingBrokers returns the brokers that must join the ISRs before Kafka completes the removal of diverged replicas.
-func BlockingBrokers(s *kafka.Snapshot, diverged []DivergedReplica) []int32 {
-	brokers := remainingWhere(s, diverged, health.Partition.BlocksRemoval)
-	for _, d := range diverged {
-		p, _ := health.Find(s, d.PartitionID)
-		brokers = lo.Union(brokers, p.OfflineBlockers(d.Observer.Broker))
-	}
-	return brokers
+// SoleCopies returns the names of the partitions whose leader has none of a diverged observer's records, for example
+// after a restart with an empty disk. Truncating that observer would delete its entire log.
+func SoleCopies(diverged []DivergedReplica) []string {
+	return slices.Compact(lo.FilterMap(diverged, func(d DivergedReplica, _ int) (string, bool) {
+		log := d.Observer
+		return d.String(), log.Common.Known && log.Common.Value <= log.Start.Value && !log.Empty()
+	}))
 }

@@ -1,6 +1,6 @@
 // Package triage decides from a snapshot how partitions can recover from an outage: which brokers to start or promote,
-// which replicas to elect, and what to do with the replicas that have diverged. Both 'status' and the recovery commands
-// use it, so that the advice of the former agrees with the plans of the latter.
+// and which replicas to elect. Both status and the commands that elect use it, so that the advice agrees with the
+// plans.
 package triage
 
 import (
@@ -11,15 +11,14 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
 )
 
 // Outage finds the smallest changes that make partitions accept writes again.
 type Outage struct {
 	Snapshot *kafka.Snapshot
-	// Recovery is the unfinished recovery after a failover or a loss of records, or nil.
-	Recovery   *state.Outstanding
-	Leaderless advice.Partitions
+	// StartCondition must hold before an offline broker starts.
+	StartCondition advice.Condition
+	Leaderless     advice.Partitions
 	// Startable lists the offline brokers that may return, in order of preference. Promotable lists the running
 	// observers. Stalled lists the brokers with a replica that does not fetch.
 	Startable, Promotable, Stalled []int32
@@ -38,11 +37,11 @@ func (o Outage) AutomaticPromotion() (forecast advice.Forecast, happens bool) {
 // would then truncate the records that the leader lacks.
 func (o Outage) StartSteps() []advice.Step {
 	offline := o.Startable
-	isMinimal := len(o.Snapshot.MinimalBrokers()) > 0
+	savesRecords := o.Snapshot.Features().Recovery
 	stale := staleCandidates(o.Snapshot)
 	started := func(b []int32) health.Event { return health.Event{Started: b} }
 	start, impact := minimalSet(o.Snapshot, offline, started)
-	if isMinimal && lo.Some(start, stale) {
+	if !savesRecords && lo.Some(start, stale) {
 		if first, itsImpact := minimalSet(o.Snapshot, lo.Without(offline, stale...), started); len(first) > 0 {
 			start, impact = first, itsImpact
 		}
@@ -60,7 +59,7 @@ func (o Outage) StartSteps() []advice.Step {
 
 	slices.Sort(start)
 
-	forecast := advice.Forecast{Condition: o.Recovery.StartCondition(), WritesResume: impact.Resumes}
+	forecast := advice.Forecast{Condition: o.StartCondition, WritesResume: impact.Resumes}
 	// An offline observer may be far behind, or diverged. Where the lag limit depends on it, writes resume only after it
 	// has caught up.
 	for p := range health.Partitions(o.Snapshot) {
@@ -76,9 +75,9 @@ func (o Outage) StartSteps() []advice.Step {
 		for p := range health.Partitions(o.Snapshot) {
 			forecast.UncleanElection = forecast.UncleanElection || !p.HasLeader() && p.Topic.UncleanElection
 		}
-		forecast.UncleanElection = forecast.UncleanElection && (!isMinimal || lo.Some(start, stale))
+		forecast.UncleanElection = forecast.UncleanElection && (savesRecords || lo.Some(start, stale))
 		forecast.LosslessIfDisksIntact = !forecast.UncleanElection
-		if isMinimal && LastLeaderHasCrashed(o.Snapshot) {
+		if !savesRecords && LastLeaderHasCrashed(o.Snapshot) {
 			forecast.LosslessIfDisksIntact = false
 		}
 	}
@@ -222,40 +221,6 @@ func minimalSet(s *kafka.Snapshot, brokers []int32, event func([]int32) health.E
 
 	slices.Sort(chosen)
 	return chosen, impact
-}
-
-// FailoverToISR returns the failover for partitions that are below min.insync.replicas although all their live replicas
-// are in sync, if the rest of their site is lost. It elects no leader, and only changes roles and lowers that setting.
-// This also applies to a topic that was created after a failover, and has inherited the higher default.
-func (o Outage) FailoverToISR() (targets advice.Targets, found bool) {
-	s := o.Snapshot
-	if o.Leaderless.Count > 0 || o.Recovery != nil && o.Recovery.Interrupted != nil {
-		return targets, false
-	}
-
-	hasFailedOver := o.Recovery != nil && len(o.Recovery.MinISR) > 0
-	liveRacks := lo.Uniq(lo.FilterMap(s.Brokers, func(b kafka.Broker, _ int) (string, bool) { return b.Rack, b.Alive }))
-	isLastRack := len(liveRacks) == 1 &&
-		slices.ContainsFunc(s.Brokers, func(b kafka.Broker) bool { return b.Rack != liveRacks[0] })
-	for p := range health.Partitions(s) {
-		if p.State() != health.BelowMinISR {
-			continue
-		}
-		absent := lo.Without(p.Replicas, p.ISR...)
-		isSiteLost := p.FullInSync() == 0 || isLastRack || hasFailedOver && lo.EveryBy(absent, p.IsObserver)
-		if isSiteLost && lo.EveryBy(absent, p.IsOffline) {
-			targets.Topics = append(targets.Topics, p.Topic.Name)
-			targets.Racks = lo.Union(targets.Racks, lo.Map(p.ISR, func(id int32, _ int) string { return s.Broker(id).Rack }))
-		}
-	}
-
-	slices.Sort(targets.Racks)
-	targets.Topics = slices.Compact(targets.Topics)
-	// A first failover applies to all topics. So does every failover with ZooKeeper, which has only one observer list.
-	if !hasFailedOver || s.Observers.ZooKeeper {
-		targets.Topics = nil
-	}
-	return targets, len(targets.Racks) > 0 && targets.Racks[0] != "" && ExposedByFailover(s, targets.Racks) == nil
 }
 
 // DisableSteps suggests disabling a setting that stops writes. It returns up to two steps: one for the cluster default,

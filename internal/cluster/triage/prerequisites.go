@@ -1,8 +1,9 @@
 package triage
 
 import (
-	"cmp"
+	"net"
 	"slices"
+	"strconv"
 
 	"github.com/samber/lo"
 
@@ -10,23 +11,22 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/textutil"
 )
 
-// This file finds what must happen before an election or a switchover, so that the command is not refused.
+// This file finds what must happen before an election, so that the command is not refused.
 
 // Complete returns the procedures with the steps and flags that their elections need. It leaves out the elections for
 // which no replica is electable.
-func Complete(s *kafka.Snapshot, procedures []advice.Procedure) []advice.Procedure {
+func Complete(s *kafka.Snapshot, history History, procedures []advice.Procedure) []advice.Procedure {
 	return lo.FilterMap(procedures, func(p advice.Procedure, _ int) (advice.Procedure, bool) {
-		p.Steps = CompleteSteps(s, p.Steps)
+		p.Steps = CompleteSteps(s, history, p.Steps)
 		return p, len(p.Steps) > 0
 	})
 }
 
 // CompleteSteps is like [Complete], for the steps of one procedure.
-func CompleteSteps(s *kafka.Snapshot, steps []advice.Step) []advice.Step {
+func CompleteSteps(s *kafka.Snapshot, history History, steps []advice.Step) []advice.Step {
 	return lo.FlatMap(steps, func(step advice.Step, _ int) []advice.Step {
 		if step.Kind != advice.Elect && step.Kind != advice.Failover {
 			return []advice.Step{step}
@@ -38,19 +38,17 @@ func CompleteSteps(s *kafka.Snapshot, steps []advice.Step) []advice.Step {
 		hasOtherWork := step.Targets.Fenced || step.Forecast.Effect == advice.ResumesRecovery || len(partitions) == 0
 		if !hasOtherWork && !slices.ContainsFunc(partitions, isElectable) {
 			blocked := lo.Map(partitions, func(p health.Partition, _ int) Election { return planElection(p) })
-			return CompleteSteps(s, UnblockSteps(s, blocked))
+			return CompleteSteps(s, history, UnblockSteps(s, blocked))
 		}
 
-		open, _ := state.Load(s) // the caller reports a damaged note
-		reverts := revertCheck(s, open)
 		step.Targets.Revert = step.Targets.Revert || slices.ContainsFunc(partitions, func(p health.Partition) bool {
-			if !slices.ContainsFunc(p.Logs, func(l kafka.Log) bool { return reverts(p, l) }) {
+			if !slices.ContainsFunc(p.Logs, func(l kafka.Log) bool { return history.reverts(p, l) }) {
 				return false // saves planning the election
 			}
 			e := planElection(p)
-			return len(e.Logs) > 0 && !e.Safe && reverts(p, e.Logs[0])
+			return len(e.Logs) > 0 && !e.Safe && history.reverts(p, e.Logs[0])
 		})
-		return withFencing(step, partitions, open)
+		return withFencing(step, partitions, history)
 	})
 }
 
@@ -69,9 +67,9 @@ func withoutLeader(s *kafka.Snapshot, step advice.Step) (partitions []health.Par
 }
 
 // withFencing makes the operator stop the former leaders before the election, unless their leases will stop them.
-func withFencing(election advice.Step, partitions []health.Partition, open *state.State) []advice.Step {
+func withFencing(election advice.Step, partitions []health.Partition, history History) []advice.Step {
 	var brokers []int32
-	byLease := !election.Targets.Fenced && (open == nil || !open.QuorumRecovered)
+	byLease := !election.Targets.Fenced && !history.QuorumRecovered
 	for _, p := range partitions {
 		leaders := PossibleLeaders(p)
 		if len(leaders) == 0 || lo.EveryBy(p.Replicas, p.IsOffline) {
@@ -129,38 +127,13 @@ func UnblockSteps(s *kafka.Snapshot, blocked []Election) []advice.Step {
 	return DuringOutage(first.Stop, s.Broker(first.Logs[0].Broker), election)
 }
 
-// ExposedByFailover returns the partitions in which an observer in the racks keeps records that a running leader lacks.
-// A failover would leave that leader in place, and would make the observer a full replica, which truncates its log.
-func ExposedByFailover(s *kafka.Snapshot, racks []string) (exposed []kafka.PartitionID) {
-	for p := range health.Partitions(s) {
-		isExposed := func(l kafka.Log) bool {
-			return l.Diverged && p.Lists(l.Broker) && slices.Contains(racks, s.Broker(l.Broker).Rack)
-		}
-		if p.HasLeader() && !s.Broker(p.Leader).Unresponsive && slices.ContainsFunc(p.Logs, isExposed) {
-			exposed = append(exposed, p.PartitionID())
-		}
+// DuringOutage returns three steps: stop the brokers, run the given command through the surviving broker, and start the
+// brokers again.
+func DuringOutage(brokers []int32, survivor kafka.Broker, command advice.Step) []advice.Step {
+	command.Targets.Via = net.JoinHostPort(survivor.Host, strconv.Itoa(int(survivor.Port)))
+	return []advice.Step{
+		{Kind: advice.StopBrokers, Targets: advice.Targets{Brokers: brokers}},
+		command,
+		{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: brokers}},
 	}
-	return exposed
-}
-
-// PlanSwitchover plans a switchover or a failback, and refuses it if an open recovery has work to do first.
-func PlanSwitchover(s *kafka.Snapshot, request *operate.SwitchoverRequest) (operate.Switchover, error) {
-	sw, refusal := request.Plan(s)
-	open, err := state.Load(s)
-	if err = cmp.Or(refusal, err); err != nil || open == nil {
-		return sw, err
-	}
-	if sw.Failback && open.Running != nil {
-		return sw, advice.Refusef("a failover has not finished; %s shows the next steps", advice.Step{Kind: advice.Status})
-	}
-
-	// If a replica that has missed tombstones led, consumers would see the deleted keys again.
-	for _, r := range open.StaleReplicas(s) {
-		if sw.MayLead(r.Topic, r.Broker) {
-			return sw, advice.Refusef("broker %d may have missed tombstones of %s, because the outage lasted longer than "+
-				"delete.retention.ms; first run %s, which copies that replica again",
-				r.Broker, r, advice.Step{Kind: advice.Salvage})
-		}
-	}
-	return sw, nil
 }

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 )
 
@@ -25,7 +25,8 @@ func TestStaleness(t *testing.T) {
 	for _, name := range []string{"audit", "moved", "orders"} {
 		s.Topics = append(s.Topics, kafka.Topic{Name: name, Partitions: leaderless})
 	}
-	earlierFailover := &state.State{Brokers: []int32{1}, Epochs: state.Offsets{"moved": {0: 0}}}
+	isMoved := func(p health.Partition, _ kafka.Log) bool { return p.Topic.Name == "moved" }
+	earlierFailover := triage.History{Reverts: isMoved}
 
 	tests := []struct {
 		name string

@@ -16,7 +16,6 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	recoverystate "observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/status"
 )
 
@@ -133,7 +132,7 @@ func (m *Metrics) recordScan(start time.Time, s *kafka.Snapshot, r *status.Repor
 	if operate.CheckPatch(s) == nil {
 		all.addRoles(s, r)
 	}
-	all.addRecovery(s)
+	all.addRecovery(s, m.options.Status.Extension(s).Unfinished)
 	if m.options.PartitionMetrics {
 		all.addPartitions(s)
 	}
@@ -291,22 +290,21 @@ func (all *series) addRoles(s *kafka.Snapshot, r *status.Report) {
 
 // addRecovery adds the series about an unfinished recovery, and about the files to which brokers have saved diverged
 // records. Such a file is "unsettled" until the operator has exported it or written it off.
-func (all *series) addRecovery(s *kafka.Snapshot) {
+func (all *series) addRecovery(s *kafka.Snapshot, recovery status.Unfinished) {
 	// The recovery state is stored in the dynamic configuration, and only brokers with the full patch return its values.
 	// Add no series if the state cannot be read.
 	if len(s.FullPatchBrokers()) == 0 || s.Observers.Unknown {
 		return
 	}
 
-	open, err := recoverystate.Assess(s)
-	all.flag(recoveryOpen, open != nil || err != nil)
-	if err != nil {
+	all.flag(recoveryOpen, recovery.IsOpen || recovery.Err != nil)
+	if recovery.Err != nil {
 		return
 	}
 
 	for id, reported := range s.States {
 		if reported.Reported() {
-			all.add(unsettledBytes, sizeOf(lo.FromPtr(open).Saved[id]), label(id))
+			all.add(unsettledBytes, sizeOf(recovery.Saved[id]), label(id))
 		}
 	}
 }

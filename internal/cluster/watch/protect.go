@@ -18,7 +18,7 @@ import (
 	"observer-patch/internal/cluster/layout"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
-	recoverystate "observer-patch/internal/cluster/state"
+	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/textutil"
 )
 
@@ -141,7 +141,7 @@ func (p *protector) protectNewTopics(ctx context.Context, s *kafka.Snapshot, ong
 	if len(topics) == 0 {
 		return nil
 	}
-	if err := checkNoIncident(s); err != nil {
+	if err := checkNoIncident(s, p.options.Status.Extension(s).Unfinished); err != nil {
 		return err
 	}
 	promoted := l.PromotedFrom()
@@ -230,15 +230,14 @@ func (p *protector) findNewTopics(s *kafka.Snapshot, l *layout.Layout) []string 
 // checkNoIncident returns an error during an incident, or if the snapshot is incomplete. Protecting a topic derives its
 // numbers of full replicas and observers from the brokers' current roles, and stores them permanently. During an
 // incident, those roles may be temporary.
-func checkNoIncident(s *kafka.Snapshot) error {
-	open, err := recoverystate.Assess(s)
+func checkNoIncident(s *kafka.Snapshot, recovery status.Unfinished) error {
 	switch {
 	case s.NoController:
 		return errors.New("no controller responds")
-	case open != nil:
+	case recovery.IsOpen:
 		return errors.New("a recovery is open")
 	}
-	return cmp.Or(err, operate.CheckComplete(s), layoutUnsettled(s))
+	return cmp.Or(recovery.Err, operate.CheckComplete(s), layoutUnsettled(s))
 }
 
 // layoutUnsettled is like configUnsettled, but also requires the brokers to have the patch, and to agree on the

@@ -16,7 +16,6 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	recoverystate "observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/watch"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/tier"
@@ -305,11 +304,6 @@ var protectRules = map[string]func(f *fixture){
 		f.Resume(3)
 		f.scans(2)
 		f.requireReplicas("moving", 4)
-	},
-	"an open recovery": func(f *fixture) {
-		f.SetDefault(recoverystate.QuorumRecoveredKey, "2000-01-01T00:00:00Z")
-		f.requireBlocked("a recovery is open")
-		f.requireReplicas("new", 3)
 	},
 	"no controller": func(f *fixture) {
 		f.Kill(101, 102)

@@ -8,11 +8,11 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/recovery"
+	"observer-patch/internal/recovery/roles"
+	"observer-patch/internal/recovery/state"
 )
 
 // leaderCandidates returns the given leader, plus the other replicas in the failover's target site that could lead once
@@ -45,7 +45,7 @@ func (pl *planner) balanceWinners(s *kafka.Snapshot) {
 	}
 
 	stale := lo.Keyify(pl.State.StaleReplicas(pl.before))
-	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
+	leaders := roles.BalancedLeaders(s, func(p health.Partition) []int32 {
 		winner, elected := best[p.PartitionID()]
 		if !elected {
 			return pl.leaderCandidates(p, p.Leader, stale)
@@ -70,7 +70,7 @@ func (pl *planner) balanceWinners(s *kafka.Snapshot) {
 		// Reorder only the replicas in the target site. The other replicas become observers, so the controller does not elect
 		// them even if they come first in the assignment.
 		replicas := s.Partition(planned.Topic, planned.Partition).Replicas
-		planned.Replicas = operate.PreferInSite(replicas, lo.Without(pl.site.brokers, planned.Offline...), leader)
+		planned.Replicas = roles.PreferInSite(replicas, lo.Without(pl.site.brokers, planned.Offline...), leader)
 		pl.keepsOrder[planned.PartitionID] = true
 	}
 }
@@ -85,7 +85,7 @@ func balancePreferred(
 		return nil
 	}
 	stale := lo.Keyify(staleReplicas)
-	leaders := operate.BalancedLeaders(s, func(p health.Partition) []int32 {
+	leaders := roles.BalancedLeaders(s, func(p health.Partition) []int32 {
 		return plan.leaderCandidates(p, p.Leader, stale)
 	})
 
@@ -94,7 +94,7 @@ func balancePreferred(
 	online := lo.Filter(plan.site.brokers, func(broker int32, _ int) bool { return s.Broker(broker).Alive })
 	leaders = lo.PickBy(leaders, func(_ kafka.PartitionID, leader int32) bool { return slices.Contains(online, leader) })
 	reorder := safety.Plan{Assignments: leaders.Assignments(s, online)}
-	if err := safety.ApplyIf(ctx, client, reorder, plan.losses, operate.OnlyReorders(reorder.Assignments)); err != nil {
+	if err := safety.ApplyIf(ctx, client, reorder, plan.losses, roles.OnlyReorders(reorder.Assignments)); err != nil {
 		return err
 	}
 

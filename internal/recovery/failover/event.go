@@ -5,8 +5,8 @@ import (
 
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 )
 

@@ -17,11 +17,12 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/rescue"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/internal/textutil"
 )
@@ -222,7 +223,7 @@ func (e *executor) repairGroups(ctx context.Context) (awaited []group.Group, err
 	// A resumed run also repeats the wait for the groups whose members the interrupted run has removed.
 	hold := e.Admission.Hold()
 	awaited = lo.Filter(groups, func(g group.Group, _ int) bool {
-		return len(g.Affected) > 0 || e.plan.resuming && hold.Has(kafka.EvictedGroups, g.Name)
+		return len(g.Affected) > 0 || e.plan.resuming && hold.Has(state.EvictedGroups, g.Name)
 	})
 	return awaited, e.Store.Save(ctx)
 }
@@ -232,7 +233,7 @@ func (e *executor) repairGroups(ctx context.Context) (awaited []group.Group, err
 // then on, and are left to a salvage.
 func (e *executor) rewind(ctx context.Context, repair group.Repair) (groups []group.Group) {
 	to := e.Admission.PlannedRewinds()
-	if len(to) == 0 && !(e.plan.resuming && len(e.Admission.Hold()[kafka.EvictedGroups]) > 0) {
+	if len(to) == 0 && !(e.plan.resuming && len(e.Admission.Hold()[state.EvictedGroups]) > 0) {
 		return nil
 	}
 
@@ -329,7 +330,7 @@ func (e *executor) startCoordinators(
 	}
 
 	err = e.whileWritable(ctx, p.Coordinators(), func() (err error) {
-		if len(e.Admission.Hold()[kafka.HeldMarkers]) > 0 {
+		if len(e.Admission.Hold()[state.HeldMarkers]) > 0 {
 			e.Admission.AdmitMarkers()
 			err = e.Store.SaveHold(ctx)
 		}
@@ -555,7 +556,7 @@ func (e *executor) adviseAfterElection(open *state.Outstanding) {
 	// A salvage refuses while an observer has the only copy of a partition. The latest snapshot has no logs to show that.
 	diverged, _ := triage.DivergedReplicas(e.plan.before, nil)
 	diverged = slices.DeleteFunc(diverged, func(d triage.DivergedReplica) bool { return e.plan.elects(d.PartitionID) })
-	hasSoleCopy := len(triage.SoleCopies(diverged, e.State)) > 0
+	hasSoleCopy := len(rescue.SoleCopies(diverged, e.State)) > 0
 	if isBack || hasSoleCopy || changedNothing && open.Interrupted == nil {
 		e.AdviseToContinue(advice.Step{Kind: advice.Status})
 		return

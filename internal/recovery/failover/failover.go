@@ -13,9 +13,10 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/recovery"
+	"observer-patch/internal/recovery/roles"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 )
 
@@ -65,7 +66,7 @@ type Elected struct {
 func ToSite(
 	ctx context.Context, client *kafka.Client, s *kafka.Snapshot, racks []string, o Options, operator recovery.Operator,
 ) (Result, error) {
-	if err := cmp.Or(o.Selection.Validate(s), operate.CheckSite(s, racks, o.Selection)); err != nil {
+	if err := cmp.Or(o.Selection.Validate(s), roles.CheckSite(s, racks, o.Selection)); err != nil {
 		return Result{}, err
 	}
 

@@ -17,12 +17,13 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/rescue"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/internal/textutil"
 )
@@ -119,7 +120,7 @@ func (pl *planner) chooseLeaders(racks []string) (needed bool, err error) {
 
 // checkStaleness refuses to revert an earlier failover unless the operator has asked for that. --yes is not enough.
 func (pl *planner) checkStaleness() error {
-	pl.staleness = triage.StalenessOf(pl.before, pl.possible, pl.State)
+	pl.staleness = triage.StalenessOf(pl.before, pl.possible, rescue.HistoryOf(pl.before, pl.State))
 	if pl.resuming && slices.Equal(pl.State.Running.Racks, pl.site.Racks) {
 		pl.options.Revert = pl.options.Revert || pl.State.Running.Revert
 	}
@@ -141,9 +142,9 @@ func (pl *planner) checkCapacity() error {
 		}
 	}
 
-	hold := kafka.Hold{}
+	hold := state.Hold{}
 	hold.AddPartitions(pl.before, lo.Keys(pl.winners))
-	config := lo.Assign(pl.changes.Config, pl.before.Observers.HoldUpdates(hold, time.Now()))
+	config := lo.Assign(pl.changes.Config, state.HoldUpdates(&pl.before.Observers, hold, time.Now()))
 	err := pl.Store.Check(pl.before, record, config, 0)
 	if _, full := errors.AsType[*kafka.CapacityError](err); !full {
 		return err
@@ -220,7 +221,7 @@ func (pl *planner) hasElected() bool {
 
 func (pl *planner) proposal() Proposal {
 	p := Proposal{
-		WithoutHold: pl.before.BrokersWithoutHold(),
+		WithoutHold: state.BrokersWithoutHold(pl.before),
 		Elections:   len(pl.possible),
 		Offline:     pl.offline(),
 		Losses:      pl.losses,

@@ -13,8 +13,9 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/recovery"
+	"observer-patch/internal/recovery/roles"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/internal/textutil"
 )
@@ -117,7 +118,7 @@ func (r *rehearsalRun) Notify(event recovery.Event) {
 // Rehearse makes a dry run of [ToSite] on a copy of the snapshot in which the other racks are lost. It changes
 // nothing. The snapshot must come from [kafka.Client.Inspect]. An error means that there is no verdict.
 func Rehearse(ctx context.Context, client *kafka.Client, s *kafka.Snapshot, o RehearsalOptions) (*Rehearsal, error) {
-	if err := operate.CheckSite(s, o.Racks, o.Selection); err != nil {
+	if err := roles.CheckSite(s, o.Racks, o.Selection); err != nil {
 		return nil, err
 	}
 	missing, err := client.MissingPermissions(ctx, recovery.Permissions(ctx, client, s, o.Options.Options))

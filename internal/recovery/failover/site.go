@@ -13,11 +13,12 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery"
+	"observer-patch/internal/recovery/rescue"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/internal/textutil"
 )
@@ -155,7 +156,7 @@ func (pl *planner) planSite(racks []string) error {
 		return nil
 	}
 
-	exposed := lo.FilterMap(triage.ExposedByFailover(s, racks), func(id kafka.PartitionID, _ int) (string, bool) {
+	exposed := lo.FilterMap(rescue.ExposedByFailover(s, racks), func(id kafka.PartitionID, _ int) (string, bool) {
 		return id.String(), pl.site.moves(id.Topic)
 	})
 	if len(exposed) > 0 && pl.State.Running == nil {

@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/recovery/roles"
 )
 
 // planSiteLists returns the observer list updates that move the given topics, which must be sorted, to the given racks.
@@ -19,7 +20,7 @@ import (
 // If the last argument is true, the cluster default changes too, so that new topics start in the racks. If the new
 // default would affect any other existing topic, that topic gets the old default as its own list.
 func planSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.ConfigUpdates, error) {
-	outside := operate.OutsideOf(s, racks)
+	outside := roles.OutsideOf(s, racks)
 	onSite := func(broker int32) bool { return slices.Contains(racks, s.Broker(broker).Rack) }
 	agrees := func(list kafka.ListSetting, brokers []int32) bool {
 		return list.Stored && lo.EveryBy(brokers, func(b int32) bool { return list.Value.Contains(s.Broker(b)) != onSite(b) })
@@ -55,7 +56,7 @@ func planSiteLists(s *kafka.Snapshot, racks, topics []string, all bool) (kafka.C
 		}
 	}
 	if len(updates) > 0 {
-		operate.RecordFailback(s, updates, absentFollowers(s, topics))
+		roles.RecordFailback(s, updates, absentFollowers(s, topics))
 	}
 	return updates, nil
 }

@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/recovery/state"
 )
 
 // These tests build KRaft metadata logs with the helpers in fixture_test.go. batch(epoch, offset, records...) encodes

@@ -19,8 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/test/framework/tier"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/recovery/state"
 )
 
 // Start holds the initial epoch, offset and producer ID of the recovered cluster.

@@ -7,8 +7,9 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
-	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/recovery/rescue"
+	"observer-patch/internal/recovery/roles"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/textutil"
 )
 
@@ -35,7 +36,7 @@ func (s *salvageRun) adviseAfterSalvage(open *state.Outstanding, problems []Prob
 	}
 
 	if open != nil {
-		s.AdviseToContinue(s.NextSteps(open, triage.BlockingBrokers(s.Snapshot, s.sources.copied)...)...)
+		s.AdviseToContinue(s.NextSteps(open, rescue.BlockingBrokers(s.Snapshot, s.sources.copied)...)...)
 		return
 	}
 
@@ -53,7 +54,7 @@ func (s *salvageRun) adviseAfterSalvage(open *state.Outstanding, problems []Prob
 	if exports := s.Store.Findings.Exports; s.State.Regained && len(exports) > 0 {
 		steps = append(steps, advice.CopyBackStep(exports[len(exports)-1].Dir))
 	}
-	if needsFailback && allOnline && operate.CheckFailback(s.Snapshot) == nil {
+	if needsFailback && allOnline && roles.CheckFailback(s.Snapshot) == nil {
 		steps = append(steps, advice.FailbackStep())
 	} else if needsFailback {
 		steps = append(steps, advice.Step{Kind: advice.Status, Forecast: advice.Forecast{Effect: advice.ShowsFailback}})
@@ -71,11 +72,11 @@ func (s *salvageRun) adviseOnDiverged(open *state.Outstanding) {
 		salvage.Targets.EmptyObservers = true
 		salvage.Forecast.Effect = advice.EmptiesObservers
 	}
-	start := s.StartStopped(open, triage.BlockingBrokers(s.Snapshot, s.sources.copied), advice.EnablesRebuild)
+	start := s.StartStopped(open, rescue.BlockingBrokers(s.Snapshot, s.sources.copied), advice.EnablesRebuild)
 	alternatives := []advice.Procedure{{Goal: advice.RecoverAtNewOffsets, Steps: append(start, salvage)}}
 
 	scope := advice.Targets{Partitions: s.Selection, Path: s.Dir}
-	if steps := triage.ElectDiverged(s.Snapshot, s.sources.diverged, scope); steps != nil {
+	if steps := rescue.ElectDiverged(s.Snapshot, s.sources.diverged, scope); steps != nil {
 		alternatives = append(alternatives, advice.Procedure{Goal: advice.RestoreOffsets, Steps: steps})
 	}
 	s.Advise(alternatives...)
@@ -84,12 +85,12 @@ func (s *salvageRun) adviseOnDiverged(open *state.Outstanding) {
 // checkSoleCopies refuses to empty observers that hold the only copy of a partition's records. Only --empty-observers
 // overrides this check; --yes does not.
 func (s *salvageRun) checkSoleCopies() error {
-	sole := triage.SoleCopies(s.sources.diverged, s.State)
+	sole := rescue.SoleCopies(s.sources.diverged, s.State)
 	if len(sole) == 0 || s.options.EmptyObservers {
 		return nil
 	}
 
-	s.Advise(triage.KeepSoleCopies(s.Snapshot, s.sources.diverged, advice.Targets{Partitions: s.Selection, Path: s.Dir}))
+	s.Advise(rescue.KeepSoleCopies(s.Snapshot, s.sources.diverged, advice.Targets{Partitions: s.Selection, Path: s.Dir}))
 	return advice.Refusef("only observers have the records of %s, and this would empty them. Follow the steps above; "+
 		"with --empty-observers, only the export keeps the records", textutil.JoinFirst(sole))
 }

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/rescue"
 	"observer-patch/internal/textutil"
 )
 
@@ -66,11 +67,11 @@ func planDiscard(s *kafka.Snapshot, diverged []triage.DivergedReplica) (safety.P
 			return safety.Plan{}, advice.Refusef("%s is being reassigned; wait for that, or cancel it", d)
 		}
 	}
-	if blocking := triage.BlockingBrokers(s, diverged); len(blocking) > 0 {
+	if blocking := rescue.BlockingBrokers(s, diverged); len(blocking) > 0 {
 		return safety.Plan{}, advice.Refusef("Kafka rebuilds a replica only while the full replicas are in sync; "+
 			"start or replace %s, and wait for the ISRs", textutil.Brokers(blocking))
 	}
-	return safety.Plan{Assignments: triage.Removals(s, diverged)}, nil
+	return safety.Plan{Assignments: rescue.Removals(s, diverged)}, nil
 }
 
 // planCatchUp returns moves for replicas that follow their leaders again, so that a [operate.Mover] can throttle them
@@ -78,7 +79,7 @@ func planDiscard(s *kafka.Snapshot, diverged []triage.DivergedReplica) (safety.P
 // reassigned are skipped, because submitting that target would replace their reassignment.
 func planCatchUp(s *kafka.Snapshot, replicas []triage.DivergedReplica) operate.Reassignment {
 	var r operate.Reassignment
-	for _, a := range triage.Removals(s, byPartition(replicas)) {
+	for _, a := range rescue.Removals(s, byPartition(replicas)) {
 		p, _ := health.Find(s, a.PartitionID)
 		if p.IsReassigning() {
 			continue

@@ -10,12 +10,12 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 )
 

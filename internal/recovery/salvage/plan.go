@@ -11,8 +11,8 @@ import (
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 )
 

@@ -16,10 +16,10 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/internal/textutil"
 )

@@ -11,10 +11,10 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/state"
 )
 
 // Divergence compares the log of a diverged observer with its leader's.

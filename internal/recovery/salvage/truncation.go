@@ -14,8 +14,8 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/recovery/state"
 )
 
 // approvalRound is the result of one poll of the diverged replicas that a salvage truncates. Such a replica keeps the

@@ -9,8 +9,8 @@ import (
 
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/txn"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/textutil"
 )
 
@@ -72,8 +72,8 @@ func (a *Admission) LateRewinds() (to state.Offsets, done []string) {
 }
 
 // Hold returns a copy of the hold.
-func (a *Admission) Hold() (copied kafka.Hold) {
-	a.hold.locked(func(h kafka.Hold) { copied = maps.Clone(h) })
+func (a *Admission) Hold() (copied state.Hold) {
+	a.hold.locked(func(h state.Hold) { copied = maps.Clone(h) })
 	return copied
 }
 
@@ -112,35 +112,35 @@ func (a *Admission) Restart() (postponed bool) {
 func (a *Admission) HoldClients(
 	s *kafka.Snapshot, partitions []kafka.PartitionID, producers []txn.Producer, open []txn.Open,
 ) {
-	a.hold.locked(func(h kafka.Hold) {
-		h.Add(kafka.RunningRepairs, "failover")
+	a.hold.locked(func(h state.Hold) {
+		h.Add(state.RunningRepairs, "failover")
 		h.AddPartitions(s, partitions)
-		h.Add(kafka.HeldTransactionalIDs, txn.IDs(producers)...)
-		h.Add(kafka.HeldMarkers, lo.Map(open, func(o txn.Open, _ int) string { return fmt.Sprint(o.ProducerID) })...)
+		h.Add(state.HeldTransactionalIDs, txn.IDs(producers)...)
+		h.Add(state.HeldMarkers, lo.Map(open, func(o txn.Open, _ int) string { return fmt.Sprint(o.ProducerID) })...)
 	})
 }
 
 // HoldProducers holds producers that are about to be fenced, unless their whole coordinator is held.
 func (a *Admission) HoldProducers(producers []txn.Producer) {
-	a.hold.locked(func(h kafka.Hold) {
+	a.hold.locked(func(h state.Hold) {
 		isHeld := func(p txn.Producer, _ int) bool { return h.HasPartition(p.PartitionID) }
-		h.Add(kafka.HeldTransactionalIDs, txn.IDs(lo.Reject(producers, isHeld))...)
+		h.Add(state.HeldTransactionalIDs, txn.IDs(lo.Reject(producers, isHeld))...)
 	})
 }
 
 // HoldMarkers holds the markers of producers.
 func (a *Admission) HoldMarkers(producers []txn.Producer) {
-	a.hold.locked(func(h kafka.Hold) {
-		h.Add(kafka.HeldMarkers, lo.Map(producers, func(p txn.Producer, _ int) string { return fmt.Sprint(p.ProducerID) })...)
+	a.hold.locked(func(h state.Hold) {
+		h.Add(state.HeldMarkers, lo.Map(producers, func(p txn.Producer, _ int) string { return fmt.Sprint(p.ProducerID) })...)
 	})
 }
 
 // HoldGroups holds groups that are about to be rewound, and guards them against the commits of former members.
 func (a *Admission) HoldGroups(groups []group.Group) {
 	mayCommitLate := func(g group.Group, _ int) bool { return g.MayCommitLate() }
-	a.hold.locked(func(h kafka.Hold) {
-		h.Add(kafka.HeldGroups, group.Names(groups)...)
-		h.Add(kafka.EvictedGroups, group.Names(lo.Filter(groups, mayCommitLate))...)
+	a.hold.locked(func(h state.Hold) {
+		h.Add(state.HeldGroups, group.Names(groups)...)
+		h.Add(state.EvictedGroups, group.Names(lo.Filter(groups, mayCommitLate))...)
 	})
 }
 
@@ -149,34 +149,34 @@ func (a *Admission) AdmitGroups(s *kafka.Snapshot, waiting []string) {
 	if a.HasPlanned() { // otherwise the hold has expired, and a salvage decides about the rewinds
 		a.rewinds.Admitted, a.rewinds.Waiting = true, waiting
 	}
-	a.hold.locked(func(h kafka.Hold) {
+	a.hold.locked(func(h state.Hold) {
 		h.RemoveTopic(s.Topic(group.OffsetsTopic)) // this has held all groups of the elected coordinators
-		delete(h, kafka.HeldGroups)
-		h.Add(kafka.HeldGroups, a.rewinds.Waiting...)
+		delete(h, state.HeldGroups)
+		h.Add(state.HeldGroups, a.rewinds.Waiting...)
 	})
 }
 
 // AdmitReads lets consumers fetch again. The given groups have all their members back, and need no guard any more.
 func (a *Admission) AdmitReads(s *kafka.Snapshot, rejoined []string) {
-	a.hold.locked(func(h kafka.Hold) {
-		h.Remove(kafka.EvictedGroups, rejoined...)
+	a.hold.locked(func(h state.Hold) {
+		h.Remove(state.EvictedGroups, rejoined...)
 		h.KeepOnlyTopic(s.Topic(txn.StateTopic))
 	})
 }
 
 // AdmitMarkers lets the coordinators write their markers again.
-func (a *Admission) AdmitMarkers() { a.release(kafka.HeldMarkers) }
+func (a *Admission) AdmitMarkers() { a.release(state.HeldMarkers) }
 
 // AdmitProducers admits the transactional producers, and the markers of their transactions.
 func (a *Admission) AdmitProducers(s *kafka.Snapshot) {
-	a.hold.locked(func(h kafka.Hold) { h.RemoveTopic(s.Topic(txn.StateTopic)) })
-	a.release(kafka.HeldTransactionalIDs, kafka.HeldMarkers)
+	a.hold.locked(func(h state.Hold) { h.RemoveTopic(s.Topic(txn.StateTopic)) })
+	a.release(state.HeldTransactionalIDs, state.HeldMarkers)
 }
 
 // AdmitAll admits the remaining groups, and forgets the planned rewinds. It follows [Admission.AdmitProducers].
 func (a *Admission) AdmitAll() {
 	a.forgetPlanned()
-	a.release(kafka.HeldGroups, kafka.RunningRepairs)
+	a.release(state.HeldGroups, state.RunningRepairs)
 }
 
 // Postpone adds the planned rewinds to the late ones, after they could be made only for the given groups.
@@ -207,7 +207,7 @@ func (a *Admission) NoticeExpiry() (expired bool) {
 // Abandon ends the hold of a failover that will not be resumed, and makes its remaining rewinds late.
 func (a *Admission) Abandon() {
 	a.postponeRest()
-	a.release(kafka.HeldPartitions, kafka.HeldTransactionalIDs, kafka.HeldMarkers, kafka.HeldGroups, kafka.RunningRepairs)
+	a.release(state.HeldPartitions, state.HeldTransactionalIDs, state.HeldMarkers, state.HeldGroups, state.RunningRepairs)
 }
 
 // AwaitDecision records the groups whose late rewinds need the operator's consent.
@@ -220,7 +220,7 @@ func (a *Admission) FinishLate(done []string, isAll bool) {
 	if isAll && len(a.rewinds.Undecided) == 0 {
 		*a.rewinds = state.Rewinds{}
 	}
-	a.release(kafka.HeldGroups)
+	a.release(state.HeldGroups)
 }
 
 // postponeRest turns the planned rewinds that have not been made into late ones.
@@ -235,8 +235,8 @@ func (a *Admission) forgetPlanned() {
 	*a.rewinds = state.Rewinds{Late: a.rewinds.Late, Done: a.rewinds.Done, Undecided: a.rewinds.Undecided}
 }
 
-func (a *Admission) release(kinds ...kafka.HoldKind) {
-	a.hold.locked(func(h kafka.Hold) {
+func (a *Admission) release(kinds ...state.HoldKind) {
+	a.hold.locked(func(h state.Hold) {
 		for _, kind := range kinds {
 			delete(h, kind)
 		}

@@ -7,8 +7,8 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/state"
 )
 
 // RememberExport records the segments' location on this machine, replacing any earlier location.

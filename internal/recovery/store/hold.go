@@ -7,17 +7,18 @@ import (
 	"time"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/recovery/state"
 )
 
 // renewalInterval leaves time for several attempts before a hold expires.
-const renewalInterval = kafka.HoldDuration / 6
+const renewalInterval = state.HoldDuration / 6
 
 // hold is the part of an [Admission] that the brokers enforce. It is safe for concurrent use, because it is renewed in
 // the background.
 type hold struct {
 	mu sync.Mutex
 	// lists is what the next write makes the brokers hold. It begins as what an earlier run has left.
-	lists kafka.Hold
+	lists state.Hold
 	// now reads the brokers' clock, by which the stored hold ends at expiry.
 	now    func() time.Time
 	expiry time.Time
@@ -25,7 +26,7 @@ type hold struct {
 	wasInForce, lapsed bool
 }
 
-func (h *hold) locked(use func(kafka.Hold)) {
+func (h *hold) locked(use func(state.Hold)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	use(h.lists)
@@ -33,21 +34,21 @@ func (h *hold) locked(use func(kafka.Hold)) {
 
 // updates returns the changes that store the hold. They renew it if it makes any client wait.
 //
-// Only a write that includes the state may end [kafka.RunningRepairs]. Otherwise, a run that is killed between the two
+// Only a write that includes the state may end [state.RunningRepairs]. Otherwise, a run that is killed between the two
 // writes would leave planned repairs without a hold, and the next run would report that the hold has expired.
 func (h *hold) updates(stored kafka.Observers, withState bool) kafka.ConfigUpdates {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 
 	lists := h.lists
-	if previous, _ := stored.Hold(); !withState && len(previous[kafka.RunningRepairs]) > 0 {
+	if previous, _ := state.LoadHold(&stored); !withState && len(previous[state.RunningRepairs]) > 0 {
 		lists = maps.Clone(lists)
-		lists[kafka.RunningRepairs] = previous[kafka.RunningRepairs]
+		lists[state.RunningRepairs] = previous[state.RunningRepairs]
 	}
 	if lists.BlocksClients() {
-		return stored.HoldUpdates(lists, h.now().Add(kafka.HoldDuration))
+		return state.HoldUpdates(&stored, lists, h.now().Add(state.HoldDuration))
 	}
-	return stored.HoldUpdates(lists, h.expiry)
+	return state.HoldUpdates(&stored, lists, h.expiry)
 }
 
 // noteWrite records that a write has replaced the stored hold.
@@ -56,7 +57,7 @@ func (h *hold) noteWrite(stored kafka.Observers) {
 	defer h.mu.Unlock()
 
 	h.lapsed = h.lapsed || h.wasInForce && h.now().After(h.expiry)
-	_, h.expiry = stored.Hold()
+	_, h.expiry = state.LoadHold(&stored)
 	h.wasInForce = h.now().Before(h.expiry)
 }
 

@@ -12,7 +12,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/recovery/state"
 )
 
 // This file rolls back temporary overrides: the changes to observer settings and replica assignments that are needed

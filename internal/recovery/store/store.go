@@ -15,7 +15,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/recovery/state"
 )
 
 // ErrTakenOver ends a run after another one has begun to work on the recovery.
@@ -77,7 +77,7 @@ func Open(client *kafka.Client, s *kafka.Snapshot) (*Store, error) {
 		return nil, err
 	}
 
-	lists, expiry := s.HoldInForce()
+	lists, expiry := state.HoldInForce(s)
 	held := &hold{lists: lists, now: s.BrokerTime, expiry: expiry}
 	return &Store{
 		hold:      held,

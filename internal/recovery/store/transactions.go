@@ -5,8 +5,8 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/txn"
+	"observer-patch/internal/recovery/state"
 )
 
 // Transactions converts transactions from their stored form.

@@ -11,6 +11,7 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
+	"observer-patch/internal/recovery/roles"
 	"observer-patch/test/framework/report"
 )
 
@@ -66,7 +67,7 @@ var faults = []struct {
 			for _, site := range []string{"west", "east"} {
 				check(p.c.AwaitConvergence(p.ctx))
 				topics := operate.TopicSelection{Named: []string{ledger}}
-				sw := must(operate.PlanSwitchover(must(client.Inspect(p.ctx)), []string{site}, topics))
+				sw := must(roles.PlanSwitchover(must(client.Inspect(p.ctx)), []string{site}, topics))
 				check(sw.Run(p.ctx, client, nil, func(string) {}))
 				p.awaitWrites()
 			}

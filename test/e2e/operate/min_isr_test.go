@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
+	"observer-patch/internal/recovery/diagnosis"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/tier"
 )
@@ -65,7 +66,7 @@ func TestOnlyAPromotedObserverIsLeft(t *testing.T) {
 	o.Command(exit.Done, append(step.Args(advice.Connection{}), "--yes")...)
 	o.produce(1)
 
-	var report status.Report
+	var report diagnosis.Report
 	o.CommandJSON(t, &report, "status")
 	require.Equal(t, status.Degraded, report.Verdict)
 	require.False(t, report.Recovery.MissesRecords(), report.Headline)

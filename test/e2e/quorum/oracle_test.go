@@ -18,8 +18,8 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl/recoverycmd"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/recovery/quorum"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/test/framework"
 )
 

@@ -1,20 +1,10 @@
 package ctltest
 
 import (
-	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 	"testing/synctest"
 
-	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"observer-patch/internal/cluster/contexts"
-	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/recovery/quorum"
 	"observer-patch/test/fakekafka"
-	"observer-patch/test/framework"
 )
 
 // Lists maps the keys of observer settings, without the prefix "observer.", to their values.
@@ -49,31 +39,4 @@ func WithTwoRacks(t *testing.T, test func(c Console)) {
 		}
 		test(c)
 	})
-}
-
-// StoppedController writes the files of controller 103 in a static quorum, and returns the paths of its configuration
-// and its metadata log segment. The listener uses Kerberos, because quorum recover then does not wait for brokers to
-// connect and report their metadata offsets.
-func StoppedController(t *testing.T, clusterID string) (config, segment string) {
-	dir := t.TempDir()
-	t.Setenv(contexts.ConfigVariable, filepath.Join(dir, "no-contexts.yaml"))
-	config = filepath.Join(dir, "controller.properties")
-	segment = filepath.Join(dir, quorum.LogName, "00000000000000000000.log")
-	topicRecord := []byte("\x01\x02\x00\x07orders0123456789abcdef\x00")
-	batch, err := recordbatch.Encode(kmsg.RecordBatch{}, []recordbatch.Record{{Value: topicRecord}})
-	require.NoError(t, err)
-	properties := fmt.Sprintf(`process.roles=controller
-node.id=103
-metadata.log.dir=%[1]s
-controller.listener.names=SASL_PLAINTEXT
-sasl.mechanism.controller.protocol=GSSAPI
-listeners=SASL_PLAINTEXT://%[2]s
-controller.quorum.voters=101@%[3]s,102@%[3]s,103@%[2]s
-`, dir, framework.Loopback(framework.ReservePort(t)), framework.Loopback(framework.ReservePort(t)))
-	require.NoError(t, os.Mkdir(filepath.Dir(segment), 0o755))
-	require.NoError(t, os.WriteFile(segment, batch.Raw, 0o644))
-	require.NoError(t, os.WriteFile(config, []byte(properties), 0o644))
-	identity := "node.id=103\ncluster.id=" + clusterID
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "meta.properties"), []byte(identity), 0o644))
-	return config, segment
 }

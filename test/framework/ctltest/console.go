@@ -29,11 +29,9 @@ import (
 	"observer-patch/internal/cli/observerctl/recoverycmd"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/status"
-	"observer-patch/internal/recovery/store"
+	"observer-patch/internal/recovery/diagnosis"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/clitest"
-	"observer-patch/test/framework/segment"
 )
 
 // Outcome is the JSON output of any command.
@@ -212,41 +210,10 @@ func (c Console) Settings() map[string]string {
 	return settings
 }
 
-// Report returns the output of 'salvage report'.
-func (c Console) Report() (report store.Report) {
-	result := c.Expect(exit.Done, strings.Fields("salvage report -o json"))
-	require.NoError(c.T, json.Unmarshal([]byte(result.Stdout), &report))
-	return report
-}
-
-// ExportDirs returns the directories that the report lists.
-func (c Console) ExportDirs() []string {
-	return lo.Map(c.Report().Exports, func(e store.ExportSummary, _ int) string { return e.Dir })
-}
-
-// Exported returns the exported records of orders.
-func (c Console) Exported() (records []segment.Record) {
-	for _, dir := range c.ExportDirs() {
-		for line := range strings.Lines(c.Expect(exit.Done, []string{"salvage", "show", dir, "orders"}).Stdout) {
-			var record segment.Record
-			require.NoError(c.T, json.Unmarshal([]byte(line), &record))
-			records = append(records, record)
-		}
-	}
-	return records
-}
-
-// CopyBack appends the exported records of orders to that topic.
-func (c Console) CopyBack() {
-	for _, dir := range c.ExportDirs() {
-		c.Expect(exit.Done, []string{"salvage", "copy", dir, "orders", "--to", "orders"})
-	}
-}
-
 // Status runs status, requires its exit code, and returns its report.
-func (c Console) Status(code int) status.Report {
+func (c Console) Status(code int) diagnosis.Report {
 	c.T.Helper()
-	var report status.Report
+	var report diagnosis.Report
 	result := c.Expect(code, []string{"status", "-o", "json"})
 	require.NoError(c.T, json.Unmarshal([]byte(result.Stdout), &report))
 	return report

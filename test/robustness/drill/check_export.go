@@ -16,8 +16,8 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/recovery/state"
 )
 
 // checkUnfinished verifies the advice of 'observerctl status' after an interrupted failover. The roles of the brokers

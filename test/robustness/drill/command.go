@@ -18,11 +18,11 @@ import (
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
-	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
+	"observer-patch/internal/recovery/diagnosis"
 	"observer-patch/internal/recovery/salvage"
+	"observer-patch/internal/recovery/state"
 )
 
 // Runner runs observerctl against the drill's cluster, and answers every prompt with yes.
@@ -74,7 +74,7 @@ func stepsOf(alternatives []procedure) []step {
 
 // report is the output of status.
 type report struct {
-	status.Report
+	diagnosis.Report
 	Advice []procedure `json:"advice"`
 }
 
@@ -118,7 +118,7 @@ func (d *drill) status(ctx context.Context) (*report, int, error) {
 	if err := cmp.Or(json.Unmarshal(stdout, r), json.Unmarshal(stdout, &r.Report)); err != nil {
 		return nil, output.Code, fmt.Errorf("%w: status prints no report: %w", ErrBadAdvice, err)
 	}
-	return r, output.Code, observerctl.WriteStatus(&d.transcript, &r.Report, advice.Connection{}, false)
+	return r, output.Code, observerctl.WriteStatus(&d.transcript, &r.Report.Report, advice.Connection{}, false)
 }
 
 // runStep runs the command of a step. It decodes the output of a failover or a salvage. For other commands, it returns

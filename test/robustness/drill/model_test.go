@@ -115,7 +115,8 @@ func execute(ctx context.Context, env *cli.Env, options cmdutil.Options, args []
 		return observerctl.RunWith(ctx, options, env, args)
 	}
 	onlyThisCommand := func(process *cli.Env) *cobra.Command {
-		group := cli.Group{Commands: []*cobra.Command{newCommand(&cmdutil.Env{Env: process, Options: options})}}
+		command := newCommand(&cmdutil.Env{Env: process, Options: options, Full: recoverycmd.Profile()})
+		group := cli.Group{Commands: []*cobra.Command{command}}
 		return cli.NewRoot(process, cli.Program{Name: cli.Observerctl, Groups: []cli.Group{group}})
 	}
 	return cli.Execute(ctx, env, onlyThisCommand, args)

@@ -97,7 +97,7 @@ func (d *drill) operate(ctx context.Context) error {
 			return d.conclude(ctx, report)
 		}
 
-		if err := d.checkAvailability(&report.Report); err != nil {
+		if err := d.checkAvailability(&report.Report.Report); err != nil {
 			return err
 		}
 		if err := cmp.Or(d.checkUnfinished(report), d.checkHolders(report), d.checkProgress(report.Advice)); err != nil {

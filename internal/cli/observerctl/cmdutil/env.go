@@ -21,6 +21,7 @@ type Options struct {
 type Env struct {
 	*cli.Env
 	Options
+	Full FullProfile
 }
 
 // Wrapping returns a copy of e that wraps output lines at e.Width. It must not be used for JSON.
@@ -32,5 +33,5 @@ func (e *Env) Wrapping() *Env {
 func (e *Env) withOutput(w io.Writer) *Env {
 	process := *e.Env
 	process.Out = w
-	return &Env{Env: &process, Options: e.Options}
+	return &Env{Env: &process, Options: e.Options, Full: e.Full}
 }

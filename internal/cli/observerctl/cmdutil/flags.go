@@ -73,3 +73,9 @@ func ParseControllerRacks(quorum *kafka.Quorum, pairs []string) (health.Controll
 	}
 	return racks, nil
 }
+
+// AddSkipGroupFlag registers the flag of the commands that rewind consumer groups.
+func AddSkipGroupFlag(f *pflag.FlagSet, groups *[]string) {
+	f.StringArrayVar(groups, "skip-group", nil,
+		"do not rewind this consumer `GROUP`, even though it may skip records; repeatable")
+}

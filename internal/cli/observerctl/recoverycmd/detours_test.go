@@ -13,7 +13,7 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/ctltest"
 	"observer-patch/test/framework/segment"

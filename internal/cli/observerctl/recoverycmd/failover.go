@@ -36,11 +36,14 @@ func (o *recoveryOptions) addFlags(cmd *cobra.Command) {
 }
 
 func (o *recoveryOptions) addRecoveryFlags(f *pflag.FlagSet) {
+	o.addExportFlags(f)
+	cmdutil.AddSkipGroupFlag(f, &o.request.SkipGroups)
+}
+
+func (o *recoveryOptions) addExportFlags(f *pflag.FlagSet) {
 	f.StringVar(&o.request.ExportDir, "export-dir", "", exportDirUsage)
 	f.BoolVar(&o.request.SkipExport, "skip-export", false,
 		"do not export records before replicas truncate them (risks data loss)")
-	f.StringArrayVar(&o.request.SkipGroups, "skip-group", nil,
-		"do not rewind this consumer `GROUP`, even though it may skip records; repeatable")
 }
 
 func addRevertFlag(f *pflag.FlagSet, revert *bool) {

@@ -19,11 +19,11 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/failover"
 	"observer-patch/internal/recovery/salvage"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/textutil"
 )
 
@@ -145,13 +145,13 @@ func (s *recoveryScreen) printHold(event recovery.Event) {
 			"Run it without waiting for the old site, because a later rewind repeats more records", unheldRisks)
 	case recovery.StillHeld:
 		s.printStep(false, "hold", "consumers and transactions wait for up to %.0f minutes, and then continue without "+
-			"their repairs. Run the command again before that", kafka.HoldDuration.Minutes())
+			"their repairs. Run the command again before that", state.HoldDuration.Minutes())
 	case failover.GroupsAtRisk:
 		if len(e.Absent) > 0 {
 			s.printStep(false, "groups", "no members were seen to rejoin, so these groups may read new records twice: %s. "+
 				"They may also skip some, where they have no commit or send offsets without a member ID. For up to %.0f "+
 				"minutes, resetting their offsets needs client.id=%s", textutil.Sanitize(textutil.JoinAnd(e.Absent)),
-				(kafka.HoldDuration + kafka.EvictionExtra).Minutes(), kafka.ExemptClientID)
+				(state.HoldDuration + state.EvictionExtra).Minutes(), kafka.ExemptClientID)
 		}
 		if len(e.Background) > 0 {
 			s.printStep(false, "groups", "these groups use group.protocol=consumer, and may skip new records if they send "+

@@ -5,12 +5,28 @@ package recoverycmd
 import (
 	"cmp"
 
+	"github.com/spf13/cobra"
+
+	"observer-patch/internal/cli"
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/recovery"
+	"observer-patch/internal/recovery/diagnosis"
 	"observer-patch/internal/recovery/export"
 	"observer-patch/internal/recovery/failover"
 	"observer-patch/internal/recovery/salvage"
 )
+
+// Profile returns what this package adds to observerctl.
+func Profile() cmdutil.FullProfile {
+	return cmdutil.FullProfile{Commands: commands, Status: diagnosis.Extend, NewElection: newElection}
+}
+
+func commands(env *cmdutil.Env) cli.Group {
+	return cli.Group{
+		Title:    "Recover a cluster (full profile only)",
+		Commands: []*cobra.Command{NewSwitchover(env), NewFailover(env), NewSalvage(env), NewQuorum(env)},
+	}
+}
 
 // Outcome is what switchover, failover and salvage print with -o json.
 type Outcome struct {

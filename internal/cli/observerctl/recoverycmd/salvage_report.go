@@ -17,9 +17,9 @@ import (
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/recovery/export"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/internal/textutil"
 )

@@ -14,8 +14,8 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/recovery/roles"
 	"observer-patch/internal/textutil"
 )
 
@@ -84,7 +84,7 @@ func runSwitchover(ctx context.Context, env *cmdutil.Env, o *switchoverOptions) 
 	}
 	defer client.Close()
 
-	sw, err := triage.PlanSwitchover(s, &operate.SwitchoverRequest{
+	sw, err := roles.PlanRequest(s, &roles.SwitchoverRequest{
 		Racks: o.racks, Topics: o.topics.Named, IgnoredTopics: o.topics.Ignored, Failback: o.failback,
 	})
 	if err != nil {

@@ -1,4 +1,4 @@
-package operate
+package roles
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/textutil"
 )
 
@@ -28,11 +29,11 @@ func PlanFailback(s *kafka.Snapshot) (Switchover, error) {
 	if err := sw.forgetTemporaryShapes(s); err != nil {
 		return sw, err
 	}
-	if sw.finish, err = s.Observers.NoteUpdates(failbackNote, &Failback{}); err != nil {
+	if sw.finish, err = new(operate.Failback).Updates(s); err != nil {
 		return sw, err
 	}
-	deleteNoteKeys(sw.finish, s.Observers, switchoverNote)
-	return sw, (&Failback{Begun: true}).record(s, sw.Promote.Config)
+	operate.DeleteNoteKeys(sw.finish, s.Observers, switchoverNote)
+	return sw, recordFailback(&operate.Failback{Begun: true}, s, sw.Promote.Config)
 }
 
 // CheckFailback returns the error with which [PlanFailback] would refuse, without planning the leaders.
@@ -43,18 +44,17 @@ func CheckFailback(s *kafka.Snapshot) error {
 
 // checkedFailback plans the lists of a failback, and checks them. The result is zero if the failback is finished.
 func checkedFailback(s *kafka.Snapshot) (Switchover, error) {
-	var f Failback
-	stored, err := s.Observers.ReadNote(failbackNote, &f)
-	switch err = cmp.Or(CheckTopics(s, nil), CheckComplete(s), err); {
+	f, err := operate.LoadFailback(s)
+	switch err = cmp.Or(operate.CheckTopics(s, nil), operate.CheckComplete(s), err); {
 	case err != nil:
 		return Switchover{}, err
-	case !stored:
+	case len(s.Observers.NoteConfigs(operate.FailbackNote)) == 0:
 		return Switchover{}, advice.Refusef("there is no failover to undo; specify the racks with --to")
 	case len(f.Racks) == 0:
 		return Switchover{}, nil
 	}
 
-	restored := f.restored(s)
+	restored := f.Restored(s)
 	if restored.FilesDiffer() {
 		return Switchover{}, advice.Refusef("the observer.ids files would apply again, but they differ; " +
 			"write the same list on all nodes")
@@ -63,12 +63,12 @@ func checkedFailback(s *kafka.Snapshot) (Switchover, error) {
 	sw.Failback = true
 	for _, t := range s.Topics {
 		now, list := s.Observers.Of(t.Name).List, restored.Of(t.Name).List
-		changesSource := now.Stored != list.Stored || Inherits(s, t.Name) != Inherits(sw.after, t.Name)
+		changesSource := now.Stored != list.Stored || operate.Inherits(s, t.Name) != operate.Inherits(sw.after, t.Name)
 		if f.Begun || changesSource || !now.Value.Equal(list.Value) {
 			sw.topics = append(sw.topics, t.Name)
 		}
 	}
-	if err := cmp.Or(sw.check(s), f.checkReplacements(&sw)); err != nil {
+	if err := cmp.Or(sw.check(s), checkReplacements(f, &sw)); err != nil {
 		return Switchover{}, err
 	}
 	return sw, nil
@@ -76,15 +76,15 @@ func checkedFailback(s *kafka.Snapshot) (Switchover, error) {
 
 // checkReplacements refuses if too few brokers are left for the full replicas, or if it is unknown which of the new
 // brokers have replaced observers.
-func (f *Failback) checkReplacements(sw *Switchover) error {
+func checkReplacements(f *operate.Failback, sw *Switchover) error {
 	before := kafka.ParseObservers(f.Before, sw.after.Observers.ZooKeeper).WithFiles(sw.after.Observers.Files)
-	_, guessed := f.predecessors(sw.after)
+	_, guessed := f.Predecessors(sw.after)
 	stored, _ := layout.Load(sw.after) // 'status' reports a damaged note
 	for _, topic := range sw.topics {
 		if n := lo.CountBy(guessed, before.ListOf(topic).Value.Contains); 0 < n && n < len(guessed) {
 			return advice.Refusef("the observers of %s were %s, and the racks do not show which new brokers have replaced "+
 				"them; set the roles with promote and demote, and then run %s",
-				topic, before.ListOf(topic).Value, advice.ForgetStep(failbackNote))
+				topic, before.ListOf(topic).Value, advice.ForgetStep(operate.FailbackNote))
 		}
 		had := lo.CountBy(lo.Keys(f.Racks), func(id int32) bool {
 			return !before.ListOf(topic).Value.Contains(kafka.Broker{ID: id, Rack: f.Racks[id]})
@@ -128,4 +128,38 @@ func (sw *Switchover) isFailback(s *kafka.Snapshot) bool {
 		}
 	}
 	return true
+}
+
+// TemporaryObservers returns the observers that the failback will make full replicas again.
+func TemporaryObservers(s *kafka.Snapshot) []int32 {
+	f, _ := operate.LoadFailback(s) // NeedsFailback reports errors
+	after := *s
+	after.Observers = f.Restored(s)
+	return s.BrokersWhere(func(b kafka.Broker) bool {
+		return slices.ContainsFunc(s.Topics, func(t kafka.Topic) bool {
+			return s.Listed(t.Name, b.ID) && !after.Listed(t.Name, b.ID)
+		})
+	})
+}
+
+// recordFailback completes f, and adds it to updates that change observer lists. If an earlier failover has not been
+// undone, the note keeps the lists from before that one.
+func recordFailback(f *operate.Failback, s *kafka.Snapshot, updates kafka.ConfigUpdates) error {
+	earlier, err := operate.LoadFailback(s)
+	if err != nil {
+		return err
+	}
+
+	f.Before, f.After = operate.ListsOf(earlier.Restored(s)), operate.ListsOf(s.Observers.With(updates))
+	if halfway, _ := LoadSwitchover(s); halfway != nil && halfway.Before != nil && len(earlier.Racks) == 0 {
+		f.Before = halfway.Before
+	}
+	f.Absent = lo.Reject(lo.Union(earlier.Absent, f.Absent), func(id int32, _ int) bool { return s.Broker(id).Alive })
+	f.Racks = map[int32]string{}
+	for _, b := range s.Brokers {
+		f.Racks[b.ID] = cmp.Or(b.Rack, earlier.Racks[b.ID])
+	}
+	note, err := f.Updates(s)
+	maps.Copy(updates, note)
+	return err
 }

@@ -10,7 +10,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/recovery/state"
 	"observer-patch/test/framework/kafkatest"
 )
 

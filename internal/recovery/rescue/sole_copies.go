@@ -1,9 +1,7 @@
-package triage
+package rescue
 
 import (
-	"net"
 	"slices"
-	"strconv"
 
 	"github.com/samber/lo"
 
@@ -11,27 +9,21 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/cluster/triage"
+	"observer-patch/internal/recovery/state"
 )
 
-// SoleCopies returns the names of the partitions whose leader has none of a diverged observer's records, for example
-// after a restart with an empty disk. Truncating that observer would delete its entire log. A partition is omitted if
-// the given recovery state, which may be nil, shows that a failover deliberately continued without those records.
-func SoleCopies(diverged []DivergedReplica, open *state.State) []string {
-	var names []string
-	for _, d := range diverged {
-		log := d.Observer
-		sharesNothing := log.Common.Known && log.Common.Value <= log.Start.Value && !log.Empty()
-		if sharesNothing && !open.LeftBehind(d.PartitionID, log, d.Leader) {
-			names = append(names, d.String())
-		}
-	}
-	return slices.Compact(names)
+// SoleCopies is like [triage.SoleCopies], but omits the records that a failover has deliberately left behind. open may
+// be nil.
+func SoleCopies(diverged []triage.DivergedReplica, open *state.State) []string {
+	return triage.SoleCopies(lo.Reject(diverged, func(d triage.DivergedReplica, _ int) bool {
+		return open.LeftBehind(d.PartitionID, d.Observer, d.Leader)
+	}))
 }
 
 // KeepSoleCopies returns the procedure that preserves the records found by [SoleCopies]. It elects the observers if
 // possible, and otherwise exports their entire logs. The arguments are the same as for [ElectDiverged].
-func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) advice.Procedure {
+func KeepSoleCopies(s *kafka.Snapshot, diverged []triage.DivergedReplica, scope advice.Targets) advice.Procedure {
 	steps := ElectDiverged(s, diverged, scope)
 	if steps == nil {
 		steps = ElectSoleCopies(s, diverged, scope.Path) // the other partitions must not prevent the rescue
@@ -48,13 +40,13 @@ func KeepSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.
 
 // ElectSoleCopies is like [ElectDiverged], but selects only the partitions that [SoleCopies] finds. It leaves out those
 // that cannot be elected during the same outage.
-func ElectSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, exportDir string) []advice.Step {
+func ElectSoleCopies(s *kafka.Snapshot, diverged []triage.DivergedReplica, exportDir string) []advice.Step {
 	open, _ := state.Load(s) // the caller reports a damaged note
 	names := SoleCopies(diverged, open)
 	scope := advice.Targets{Path: exportDir}
-	var sole []DivergedReplica
+	var sole []triage.DivergedReplica
 	var outage []int32
-	for _, replicas := range lo.PartitionBy(diverged, DivergedReplica.String) {
+	for _, replicas := range lo.PartitionBy(diverged, triage.DivergedReplica.String) {
 		larger, stopped := append(sole, replicas...), lo.Union(outage, CompetingBrokers(s, replicas))
 		if slices.Contains(names, replicas[0].String()) && canStop(s, stopped, larger) {
 			sole, outage = larger, stopped
@@ -70,8 +62,8 @@ func ElectSoleCopies(s *kafka.Snapshot, diverged []DivergedReplica, exportDir st
 }
 
 // canStop reports whether the quorum and the diverged replicas stay online without the brokers.
-func canStop(s *kafka.Snapshot, brokers []int32, diverged []DivergedReplica) bool {
-	stops := func(d DivergedReplica) bool { return slices.Contains(brokers, d.Observer.Broker) }
+func canStop(s *kafka.Snapshot, brokers []int32, diverged []triage.DivergedReplica) bool {
+	stops := func(d triage.DivergedReplica) bool { return slices.Contains(brokers, d.Observer.Broker) }
 	return health.QuorumSurvives(s, brokers) && !slices.ContainsFunc(diverged, stops)
 }
 
@@ -80,7 +72,7 @@ func canStop(s *kafka.Snapshot, brokers []int32, diverged []DivergedReplica) boo
 //
 // The other running replicas (the [CompetingBrokers]) must be shut down for the election. ElectDiverged returns nil if
 // that is impossible, because the quorum needs those brokers or because they have diverged replicas themselves.
-func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.Targets) []advice.Step {
+func ElectDiverged(s *kafka.Snapshot, diverged []triage.DivergedReplica, scope advice.Targets) []advice.Step {
 	outage := CompetingBrokers(s, diverged)
 	if len(diverged) == 0 || !canStop(s, outage, diverged) {
 		return nil
@@ -102,19 +94,8 @@ func ElectDiverged(s *kafka.Snapshot, diverged []DivergedReplica, scope advice.T
 	})
 
 	survivor := s.Broker(diverged[0].Observer.Broker)
-	steps := append([]advice.Step{export}, DuringOutage(outage, survivor, election)...)
+	steps := append([]advice.Step{export}, triage.DuringOutage(outage, survivor, election)...)
 	salvage := advice.Step{Kind: advice.Salvage, Targets: advice.Targets{Path: scope.Path}}
 	salvage.Forecast.Effect = advice.FinishesRecovery
 	return append(steps, salvage, advice.CopyBackStep(scope.Path))
-}
-
-// DuringOutage returns three steps: stop the brokers, run the given command through the surviving broker, and start the
-// brokers again.
-func DuringOutage(brokers []int32, survivor kafka.Broker, command advice.Step) []advice.Step {
-	command.Targets.Via = net.JoinHostPort(survivor.Host, strconv.Itoa(int(survivor.Port)))
-	return []advice.Step{
-		{Kind: advice.StopBrokers, Targets: advice.Targets{Brokers: brokers}},
-		command,
-		{Kind: advice.StartBrokers, Targets: advice.Targets{Brokers: brokers}},
-	}
 }

@@ -1,4 +1,4 @@
-// Package state reads the state of a recovery on the full profile, so that 'status' and 'watch' can report it. A
+// Package state reads the state of a recovery on the full profile, and the hold that keeps clients waiting. A
 // recovery is the work that remains after an unclean election or another loss of records. Its state is stored in the
 // cluster's dynamic configuration, so that any machine can resume it. Package recovery/store writes it.
 //

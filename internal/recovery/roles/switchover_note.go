@@ -1,4 +1,4 @@
-package operate
+package roles
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 )
 
 const switchoverNote = "switchover"
@@ -38,13 +39,13 @@ func (n *SwitchoverRequest) Validate() error {
 	if strings.ContainsFunc(strings.Join(n.Racks, ""), unicode.IsControl) {
 		return fmt.Errorf("the racks %q have a control character", n.Racks)
 	}
-	return (&Failback{Before: n.Before}).Validate()
+	return (&operate.Failback{Before: n.Before}).Validate()
 }
 
 // LoadSwitchover returns the unfinished switchover. It returns nil if there is none, or if another command has since
 // put all full replicas on one site. It fails if the note is damaged.
 func LoadSwitchover(s *kafka.Snapshot) (*SwitchoverRequest, error) {
-	if back, _ := LoadFailback(s); back.Begun { // NeedsFailback reports errors
+	if back, _ := operate.LoadFailback(s); back.Begun { // NeedsFailback reports errors
 		return &SwitchoverRequest{Failback: true}, nil
 	}
 
@@ -54,7 +55,7 @@ func LoadSwitchover(s *kafka.Snapshot) (*SwitchoverRequest, error) {
 	}
 
 	for p := range health.Partitions(s) {
-		isSelected := Selector(n.Topics).HasTopic(p.Topic.Name) && !slices.Contains(n.IgnoredTopics, p.Topic.Name)
+		isSelected := operate.Selector(n.Topics).HasTopic(p.Topic.Name) && !slices.Contains(n.IgnoredTopics, p.Topic.Name)
 		if isSelected && n.isHalfway(p) {
 			return n, nil
 		}
@@ -82,7 +83,7 @@ func (n *SwitchoverRequest) Plan(s *kafka.Snapshot) (Switchover, error) {
 	if n.Failback {
 		return PlanFailback(s)
 	}
-	return PlanSwitchover(s, n.Racks, TopicSelection{Named: n.Topics, Ignored: n.IgnoredTopics})
+	return PlanSwitchover(s, n.Racks, operate.TopicSelection{Named: n.Topics, Ignored: n.IgnoredTopics})
 }
 
 // Step returns the command that finishes the switchover.
@@ -99,7 +100,7 @@ func (n *SwitchoverRequest) Step() advice.Step {
 func (sw *Switchover) planNotes(s *kafka.Snapshot, n *SwitchoverRequest) error {
 	// The note of the switchover exists between the steps. A run that resumes after the first step keeps that note.
 	if hasFirstStep := len(sw.Promote.Config) > 0; hasFirstStep {
-		n.Before = listsOf(s.Observers)
+		n.Before = operate.ListsOf(s.Observers)
 		updates, err := s.Observers.NoteUpdates(switchoverNote, n)
 		if err != nil {
 			return err
@@ -107,7 +108,7 @@ func (sw *Switchover) planNotes(s *kafka.Snapshot, n *SwitchoverRequest) error {
 		maps.Copy(sw.Promote.Config, updates)
 	}
 	afterFirstStep := s.Observers.With(sw.Promote.Config)
-	deleteNoteKeys(sw.Demote.Config, afterFirstStep, switchoverNote)
+	operate.DeleteNoteKeys(sw.Demote.Config, afterFirstStep, switchoverNote)
 
 	sw.planFailbackNote(s, len(n.Topics) == 0)
 	return nil
@@ -116,21 +117,15 @@ func (sw *Switchover) planNotes(s *kafka.Snapshot, n *SwitchoverRequest) error {
 // planFailbackNote makes the first step delete the observer lists that a failover has stored for a failback, if they
 // are of no further use.
 func (sw *Switchover) planFailbackNote(s *kafka.Snapshot, movesAllTopics bool) {
-	needsFailback, err := NeedsFailback(s)
+	needsFailback, err := operate.NeedsFailback(s)
 	switch {
 	case err != nil: // keep a damaged note, which 'status' reports
 	case !needsFailback: // the lists have been restored already
-		deleteNoteKeys(sw.Promote.Config, s.Observers, failbackNote)
+		operate.DeleteNoteKeys(sw.Promote.Config, s.Observers, operate.FailbackNote)
 	case movesAllTopics: // the operator has chosen new roles instead of the old ones
-		deleteNoteKeys(sw.Promote.Config, s.Observers, failbackNote)
-		sw.Change.note("These are not the roles from before the last failover, which --failback would restore. " +
+		operate.DeleteNoteKeys(sw.Promote.Config, s.Observers, operate.FailbackNote)
+		sw.Change.Note("These are not the roles from before the last failover, which --failback would restore. " +
 			"Those roles will be forgotten.")
 	default: // the other topics still need the failback
-	}
-}
-
-func deleteNoteKeys(updates kafka.ConfigUpdates, stored kafka.Observers, name string) {
-	for key := range stored.NoteConfigs(name) {
-		updates[key] = nil
 	}
 }

@@ -2,7 +2,7 @@ package state_test
 
 import (
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/state"
+	"observer-patch/internal/recovery/state"
 )
 
 // Clusters are described in the text format of kafkatest.Snapshot. For example:

@@ -1,4 +1,4 @@
-package operate
+package roles
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
 )
 
@@ -89,7 +90,7 @@ func (l Leaders) Elect(ctx context.Context, client *kafka.Client) error {
 	if err := safety.Apply(ctx, client, plan, nil); err != nil {
 		return err
 	}
-	return awaitAgreement(ctx, client, nil, func(p health.Partition) bool {
+	return operate.AwaitAgreement(ctx, client, nil, func(p health.Partition) bool {
 		leader, chosen := elected[p.PartitionID()]
 		return !chosen || p.Leader == leader
 	})
@@ -106,7 +107,7 @@ func OnlyReorders(assignments []kafka.Assignment) safety.Precondition {
 		for _, a := range assignments {
 			p, exists := health.Find(s, a.PartitionID)
 			if exists && (p.IsReassigning() || !maps.Equal(lo.Keyify(p.Replicas), lo.Keyify(a.Replicas))) {
-				return fmt.Errorf("%s was reassigned by another client %w", a.PartitionID, errOutdated)
+				return fmt.Errorf("%s was reassigned by another client %w", a.PartitionID, operate.ErrOutdated)
 			}
 		}
 		return nil

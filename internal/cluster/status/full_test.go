@@ -1,12 +1,15 @@
-package status
+package status_test
 
 import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
+
+	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/status"
+	"observer-patch/internal/recovery/diagnosis"
 
 	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
@@ -23,27 +26,17 @@ func findAll(t *testing.T, file, pattern string) []string {
 }
 
 func TestReferenceListsEveryFinding(t *testing.T) {
-	blocks := map[restarts]string{
-		noRestart: "no", otherRestarts: "other nodes", brokerRestarts: "brokers", allRestarts: "yes",
-	}
-	var rows []string
-	for _, c := range slices.Concat(checks...) {
-		rows = append(rows, fmt.Sprintf("`%s` | %s | %s", c.id, c.severity, blocks[c.blocks]))
-	}
-	for _, c := range restartChecks {
-		blocked := allRestarts
-		if c.severity == Risk {
-			blocked = noRestart
-		}
-		rows = append(rows, fmt.Sprintf("`%s` | %s | %s", c.id, c.severity, blocks[blocked]))
-	}
+	rows := lo.Map(status.Rows(diagnosis.Extend(&kafka.Snapshot{})), func(r status.Row, _ int) string {
+		return fmt.Sprintf("`%s` | %s | %s", r.ID, r.Severity, r.Blocks)
+	})
 
 	const row = `(?m)^\| (\S+ \| (?:risk|note|unknown|degraded|failing) \| [a-z ]+) \|`
 	assert.ElementsMatch(t, rows, findAll(t, "docs/reference/status.md", row))
 }
 
 func TestAlertsReferToFindingsThatExist(t *testing.T) {
-	ids := lo.Map(slices.Concat(checks...), func(c check, _ int) string { return string(c.id) })
+	rows := status.Rows(diagnosis.Extend(&kafka.Snapshot{}))
+	ids := lo.Map(rows, func(r status.Row, _ int) string { return string(r.ID) })
 	for _, list := range findAll(t, "monitoring/alerts-watch.yaml", `(?m)^ +findings: (.+)`) {
 		assert.Subset(t, ids, strings.Split(list, ", "))
 	}

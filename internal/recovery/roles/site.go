@@ -1,4 +1,4 @@
-package operate
+package roles
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 )
 
 // CheckSite checks that the racks and topics of a failover exist. Selecting individual topics requires KRaft.
@@ -14,7 +15,7 @@ func CheckSite(s *kafka.Snapshot, racks, topics []string) error {
 	if len(topics) > 0 && s.Observers.ZooKeeper {
 		return advice.Refusef("with ZooKeeper all topics share one observer list, and move together; omit the topics")
 	}
-	return checkRequest(s, Request{Racks: racks, Topics: topics}, kafka.ObserverList{})
+	return operate.CheckRequest(s, operate.Request{Racks: racks, Topics: topics}, kafka.ObserverList{})
 }
 
 // OutsideOf returns an observer list that contains all brokers outside the racks.
@@ -32,7 +33,7 @@ func OutsideOf(s *kafka.Snapshot, racks []string) kafka.ObserverList {
 // RecordFailback adds the present lists to the updates of a failover, for a later [Failback]. absent is
 // [Failback.Absent].
 func RecordFailback(s *kafka.Snapshot, updates kafka.ConfigUpdates, absent []int32) {
-	f := Failback{Absent: absent}
-	_ = f.record(s, updates) // a damaged note must not prevent a failover, and 'status' reports it
-	forgetIfRestored(s, updates)
+	// A damaged note must not prevent a failover, and 'status' reports it.
+	_ = recordFailback(&operate.Failback{Absent: absent}, s, updates)
+	operate.ForgetIfRestored(s, updates)
 }

@@ -1,4 +1,4 @@
-package operate
+package roles
 
 import (
 	"cmp"
@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/textutil"
 )
@@ -25,7 +26,7 @@ type Switchover struct {
 	// Promote and Demote are the two steps.
 	Promote, Demote safety.Plan
 	// Change describes the observer lists before the first step and after the second.
-	Change Change
+	Change operate.Change
 	// Failback is set if the switchover undoes a failover.
 	Failback bool
 	// Racks lists the known racks of the future full replicas.
@@ -54,15 +55,15 @@ type Switchover struct {
 // [CheckQuorumMargin]. Otherwise, PlanSwitchover refuses.
 //
 // If the replicas get the roles that they had before a failover, the result is the same as for [PlanFailback].
-func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Switchover, error) {
-	selected, err := sel.resolve(s)
+func PlanSwitchover(s *kafka.Snapshot, racks []string, sel operate.TopicSelection) (Switchover, error) {
+	selected, err := sel.Resolve(s)
 	if err != nil {
 		return Switchover{}, err
 	}
 	if len(selected) == 0 {
-		return Switchover{}, ErrNoTopics
+		return Switchover{}, operate.ErrNoTopics
 	}
-	if err := checkRequest(s, Request{Racks: racks, Topics: sel.Named}, kafka.ObserverList{}); err != nil {
+	if err := operate.CheckRequest(s, operate.Request{Racks: racks, Topics: sel.Named}, kafka.ObserverList{}); err != nil {
 		return Switchover{}, err
 	}
 
@@ -88,8 +89,8 @@ func PlanSwitchover(s *kafka.Snapshot, racks []string, sel TopicSelection) (Swit
 // listsForRacks plans the observer lists that leave the full replicas of the sorted topics in the given racks. If all
 // is set, the cluster default changes too, so that new topics start there. If a topic's own list ends up equal to the
 // default, it is deleted.
-func listsForRacks(s *kafka.Snapshot, racks, topics []string, all bool) (Change, error) {
-	c := newChange()
+func listsForRacks(s *kafka.Snapshot, racks, topics []string, all bool) (operate.Change, error) {
+	c := operate.NewChange()
 	outside := OutsideOf(s, racks)
 	oldDefault := s.Observers.Of(kafka.ClusterDefault).List
 	changesDefault := all && !oldDefault.Value.Equal(outside)
@@ -120,9 +121,9 @@ func listsForRacks(s *kafka.Snapshot, racks, topics []string, all bool) (Change,
 			return c, advice.Refusef("%s cannot be ignored: it has replicas inside and outside the target racks, "+
 				"and with ZooKeeper all topics share one observer list. Include it, or move it to one side with %s",
 				t.Name, advice.Step{Kind: advice.Reassign})
-		case isBystander && Inherits(s, t.Name):
+		case isBystander && operate.Inherits(s, t.Name):
 			maps.Copy(c.Updates, s.Observers.ListUpdates(t.Name, oldDefault.Value))
-			c.note("%s stays where it is, and gets its own observer list: %s.", t.Name, oldDefault.Value)
+			c.Note("%s stays where it is, and gets its own observer list: %s.", t.Name, oldDefault.Value)
 		}
 	}
 	return c, nil
@@ -133,7 +134,7 @@ func listsForRacks(s *kafka.Snapshot, racks, topics []string, all bool) (Change,
 func newSwitchover(s *kafka.Snapshot, intended kafka.Observers) Switchover {
 	after := *s
 	after.Observers = intended
-	sw := Switchover{after: &after, Change: Change{After: intended}}
+	sw := Switchover{after: &after, Change: operate.Change{After: intended}}
 
 	sw.Promote.Config = kafka.ConfigUpdates{}
 	for _, scope := range lo.Union([]string{kafka.ClusterDefault}, s.Observers.Overrides(), intended.Overrides()) {
@@ -143,10 +144,10 @@ func newSwitchover(s *kafka.Snapshot, intended kafka.Observers) Switchover {
 		from, to := s.Observers.Of(scope).List, intended.Of(scope).List
 		maps.Copy(sw.Promote.Config, s.Observers.ListUpdates(scope, intersect(s, from.Value, to.Value)))
 		if from.Stored != to.Stored || !from.Value.Equal(to.Value) {
-			sw.Change.Edits = append(sw.Change.Edits, Edit{Topic: scope, Before: from.Value, After: to.Value})
+			sw.Change.Edits = append(sw.Change.Edits, operate.Edit{Topic: scope, Before: from.Value, After: to.Value})
 		}
 	}
-	sw.Demote.Config = listChanges(s.Observers.With(sw.Promote.Config), intended)
+	sw.Demote.Config = operate.ListChanges(s.Observers.With(sw.Promote.Config), intended)
 	return sw
 }
 
@@ -202,7 +203,7 @@ func (sw *Switchover) check(s *kafka.Snapshot) error {
 	if len(blocked) > 0 {
 		return advice.Refusef("%s cannot switch over. %w", textutil.Count(len(blocked), "partition"), blocked[0])
 	}
-	return CheckMaxLag(s, sw.after.Observers)
+	return operate.CheckMaxLag(s, sw.after.Observers)
 }
 
 // CheckQuorumMargin refuses a planned operation while controllers are offline and one more failure loses the quorum.
@@ -310,7 +311,7 @@ func racksOf(s *kafka.Snapshot, brokers []int32) []string {
 
 // planUndo looks for racks that contain all present full replicas of the topics that change, and none of their
 // observers. There are no such racks if, for example, each site has a full replica and an observer.
-func (sw *Switchover) planUndo(s *kafka.Snapshot, sel TopicSelection) {
+func (sw *Switchover) planUndo(s *kafka.Snapshot, sel operate.TopicSelection) {
 	var full, observers []int32
 	var unchanged []string
 	for _, topic := range sw.topics {
@@ -373,7 +374,7 @@ func (sw *Switchover) Run(
 		}
 	}
 
-	if err := awaitAgreement(ctx, client, sw.topics, alone); err != nil {
+	if err := operate.AwaitAgreement(ctx, client, sw.topics, alone); err != nil {
 		return err
 	}
 	if err := sw.withinSite.Elect(ctx, client); err != nil || len(sw.finish) == 0 {
@@ -409,6 +410,21 @@ func (sw *Switchover) await(
 		}
 
 		progress(left)
-		time.Sleep(max(pollInterval, time.Since(start)))
+		time.Sleep(max(operate.PollInterval, time.Since(start)))
 	}
+}
+
+// Plan returns a plan whose only step runs the switchover. See [Change.Plan] for named.
+func (sw *Switchover) Plan(client *kafka.Client, named []string, wait operate.ISRWait) *operate.Plan {
+	needs := append(operate.NeedsToConfigure(named), kafka.OnCluster(kafka.OpAlter)...)
+	plan := &operate.Plan{Needs: needs, Safety: &sw.Promote}
+	plan.Add("move the ISRs and the leaders", func(ctx context.Context) error {
+		err := wait.Limit(ctx, func(ctx context.Context) error { return sw.Run(ctx, client, plan.Accepted, wait.Progress) })
+		if err != nil {
+			return fmt.Errorf("%w. Both the old and the new racks may be in the ISRs; "+
+				"run the same command again to finish the switchover", operate.Interruption(err))
+		}
+		return nil
+	})
+	return plan
 }

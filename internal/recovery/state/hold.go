@@ -1,4 +1,4 @@
-package kafka
+package state
 
 import (
 	"fmt"
@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/samber/lo"
+
+	"observer-patch/internal/cluster/kafka"
 )
 
 const (
@@ -17,11 +19,9 @@ const (
 	HoldDuration = 2 * time.Minute
 	// EvictionExtra is how long [EvictedGroups] outlast the rest of a hold. Brokers use the same value.
 	EvictionExtra = 8 * time.Minute
-	// ExemptClientID is the client.id with which any client passes a hold; see ObserverIsolation.isObserverctl.
-	ExemptClientID = "observer-patch"
 
 	holdNote      = "hold"
-	holdExpiryKey = NotePrefix + holdNote + ".expiry"
+	holdExpiryKey = kafka.NotePrefix + holdNote + ".expiry"
 	// digestsPerKey keeps a config value below the protocol's limit of 32,767 bytes.
 	digestsPerKey = 3000
 )
@@ -74,9 +74,9 @@ func (h Hold) Remove(kind HoldKind, names ...string) {
 }
 
 // AddPartitions holds partitions of the snapshot. If they make up a whole topic, it takes only one entry.
-func (h Hold) AddPartitions(s *Snapshot, ids []PartitionID) {
+func (h Hold) AddPartitions(s *kafka.Snapshot, ids []kafka.PartitionID) {
 	var names []string
-	for topic, held := range lo.GroupBy(ids, func(id PartitionID) string { return id.Topic }) {
+	for topic, held := range lo.GroupBy(ids, func(id kafka.PartitionID) string { return id.Topic }) {
 		if len(held) == len(s.Topic(topic).Partitions) {
 			names = append(names, topic)
 			continue
@@ -89,26 +89,26 @@ func (h Hold) AddPartitions(s *Snapshot, ids []PartitionID) {
 }
 
 // HasPartition reports whether a partition is held.
-func (h Hold) HasPartition(id PartitionID) bool {
+func (h Hold) HasPartition(id kafka.PartitionID) bool {
 	return h.Has(HeldPartitions, id.Topic) || h.Has(HeldPartitions, fmt.Sprintf("%s:%d", id.Topic, id.Partition))
 }
 
 // RemoveTopic releases all partitions of a topic, which may be nil.
-func (h Hold) RemoveTopic(t *Topic) {
+func (h Hold) RemoveTopic(t *kafka.Topic) {
 	h[HeldPartitions] = lo.Without(h[HeldPartitions], digestsOf(t)...)
 }
 
 // KeepOnlyTopic releases all partitions but those of a topic, which may be nil.
-func (h Hold) KeepOnlyTopic(t *Topic) {
+func (h Hold) KeepOnlyTopic(t *kafka.Topic) {
 	h[HeldPartitions] = lo.Intersect(h[HeldPartitions], digestsOf(t))
 }
 
 // digestsOf returns all entries that can hold partitions of a topic.
-func digestsOf(t *Topic) []string {
+func digestsOf(t *kafka.Topic) []string {
 	if t == nil {
 		return nil
 	}
-	names := lo.Map(t.Partitions, func(p Partition, _ int) string { return fmt.Sprintf("%s:%d", t.Name, p.ID) })
+	names := lo.Map(t.Partitions, func(p kafka.Partition, _ int) string { return fmt.Sprintf("%s:%d", t.Name, p.ID) })
 	return lo.Map(append(names, t.Name), holdDigest)
 }
 
@@ -117,11 +117,12 @@ func (h Hold) BlocksClients() bool {
 	return len(slices.Concat(lo.Values(h)...)) > len(h[EvictedGroups])
 }
 
-// Hold returns the stored hold, which may be empty, and its expiry by the brokers' clocks; see [Snapshot.BrokerTime].
-func (o *Observers) Hold() (h Hold, expiry time.Time) {
+// LoadHold returns the stored hold, which may be empty, and its expiry by the brokers' clocks; see
+// [kafka.Snapshot.BrokerTime].
+func LoadHold(o *kafka.Observers) (h Hold, expiry time.Time) {
 	h = Hold{}
 	for key, list := range o.NoteConfigs(holdNote) {
-		kind, _, _ := strings.Cut(strings.TrimPrefix(key, NotePrefix+holdNote+"."), ".")
+		kind, _, _ := strings.Cut(strings.TrimPrefix(key, kafka.NotePrefix+holdNote+"."), ".")
 		if slices.Contains(holdKinds, HoldKind(kind)) {
 			h[HoldKind(kind)] = append(h[HoldKind(kind)], strings.Split(list, ",")...)
 		}
@@ -131,10 +132,10 @@ func (o *Observers) Hold() (h Hold, expiry time.Time) {
 	return h, time.UnixMilli(ms)
 }
 
-// HoldInForce is like [Observers.Hold], but omits the lists that have expired. It omits all if the expiry is
+// HoldInForce is like [LoadHold], but omits the lists that have expired. It omits all if the expiry is
 // implausibly late, because brokers then end the hold at a time that is unknown.
-func (s *Snapshot) HoldInForce() (h Hold, expiry time.Time) {
-	h, expiry = s.Observers.Hold()
+func HoldInForce(s *kafka.Snapshot) (h Hold, expiry time.Time) {
+	h, expiry = LoadHold(&s.Observers)
 	switch remaining := expiry.Sub(s.BrokerTime()); {
 	case remaining <= -EvictionExtra || remaining > HoldDuration+10*time.Second:
 		return Hold{}, time.Time{}
@@ -145,14 +146,14 @@ func (s *Snapshot) HoldInForce() (h Hold, expiry time.Time) {
 }
 
 // HoldUpdates returns the updates that replace the stored hold. An empty hold is deleted.
-func (o *Observers) HoldUpdates(h Hold, expiry time.Time) ConfigUpdates {
-	updates := ConfigUpdates{}
+func HoldUpdates(o *kafka.Observers, h Hold, expiry time.Time) kafka.ConfigUpdates {
+	updates := kafka.ConfigUpdates{}
 	for key := range o.NoteConfigs(holdNote) {
 		updates[key] = nil
 	}
 	for kind, digests := range h {
 		for i, chunk := range slices.Collect(slices.Chunk(digests, digestsPerKey)) {
-			updates[chunkKey(holdNote+"."+string(kind), i)] = new(strings.Join(chunk, ","))
+			updates[kafka.ChunkKey(holdNote+"."+string(kind), i)] = new(strings.Join(chunk, ","))
 			updates[holdExpiryKey] = new(strconv.FormatInt(expiry.UnixMilli(), 10))
 		}
 	}
@@ -161,22 +162,9 @@ func (o *Observers) HoldUpdates(h Hold, expiry time.Time) ConfigUpdates {
 	return updates
 }
 
-// BrokerTime returns the current time by the broker's clock that is furthest ahead, or by the local clock if no broker
-// has reported its time. The snapshot must have the brokers' states.
-func (s *Snapshot) BrokerTime() time.Time {
-	offsets := lo.FilterMap(lo.Values(s.States), func(b BrokerState, _ int) (time.Duration, bool) {
-		return b.ClockAhead.Value, b.ClockAhead.Known
-	})
-	now := time.Now().Round(0) // the monotonic clock would stop while this machine is suspended
-	if len(offsets) == 0 {
-		return now
-	}
-	return now.Add(slices.Max(offsets))
-}
-
 // BrokersWithoutHold returns the online brokers that have not reported their patch, and so may ignore a hold.
-func (s *Snapshot) BrokersWithoutHold() []int32 {
-	return s.BrokersWhere(func(b Broker) bool {
+func BrokersWithoutHold(s *kafka.Snapshot) []int32 {
+	return s.BrokersWhere(func(b kafka.Broker) bool {
 		return b.Alive && !b.Unresponsive && s.States[b.ID].Generation == 0
 	})
 }
