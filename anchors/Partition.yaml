@@ -101,6 +101,8 @@ anchors:
   older: [{releases: "<4.1", from: .asScala.exists, to: .exists}]
 - hunk: failover-offset
   before: "// If fetch offset is less than log start"
+- hunk: lost-start/fork
+  before: "// If fetch offset is less than log start"
 - hunk: failover-offset/range
   at: "if (fetchOffset < initialLogStartOffset)"
   replace: "fetchOffset < initialLogStartOffset"

@@ -207,6 +207,13 @@ private def startForFollower(log: UnifiedLog, fetchOffset: Long): Long = {
 if (fetchIsolation == FetchIsolation.LOG_END) startForFollower(localLog, fetchOffset) else UPSTREAM
 // endregion
 
+// region lost-start/fork: a follower whose records are newer than this log's first ones is not merely behind
+if (fetchOffset < initialLogStartOffset && epochEndOffset.leaderEpoch < fetchEpoch &&
+  fetchIsolation == FetchIsolation.LOG_END && guardsStart(localLog))
+  return divergeAt(localLog, fetchOffset, epochEndOffset.leaderEpoch, epochEndOffset.endOffset)
+
+// endregion
+
 // region lost-start/leader: only what is deleted from now on is this leader's decision
 observerLogStart.onElected(leaderLog.dir, leaderLog.logStartOffset, leaderLog.logEndOffset)
 // endregion
@@ -231,9 +238,9 @@ private def mayBeElected(replicaId: Int): Boolean = partitionState.maximalIsr.co
 /** A crash can bring deleted records back, and those must not spread. */
 private def firstUndeleted(log: UnifiedLog): Long = log.logStartOffset.max(observerLogStart.get(log.dir))
 
-private def divergeAtStart(log: UnifiedLog, fetchOffset: Long): LogReadInfo = {
-  val start = new FetchResponseData.EpochEndOffset().setEpoch(0).setEndOffset(firstUndeleted(log))
-  new LogReadInfo(FetchDataInfo.empty(fetchOffset), Optional.of(start), log.highWatermark, 0, log.logEndOffset,
+private def divergeAt(log: UnifiedLog, fetchOffset: Long, epoch: Int, end: Long): LogReadInfo = {
+  val fork = new FetchResponseData.EpochEndOffset().setEpoch(epoch).setEndOffset(end)
+  new LogReadInfo(FetchDataInfo.empty(fetchOffset), Optional.of(fork), log.highWatermark, 0, log.logEndOffset,
     log.lastStableOffset)
 }
 
@@ -249,7 +256,7 @@ private def trackTruncation(isFuture: Boolean)(truncate: => Unit): Unit = {
 
 // region empty-log: an empty follower goes back to the start of this log, before it can join the ISR
 if (wouldSkipRecords(localLog, fetchParams.replicaId, fetchPartitionData))
-  divergeAtStart(localLog, fetchPartitionData.fetchOffset)
+  divergeAt(localLog, fetchPartitionData.fetchOffset, 0, firstUndeleted(localLog))
 else UPSTREAM
 // endregion
 

@@ -16,10 +16,10 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.Iterator;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.function.BiConsumer;
-import java.util.function.Consumer;
 
 /** Tells a loss from compaction, which removes a record only in favor of a later, committed one with the same key. */
 final class ObserverKeys {
@@ -39,22 +39,10 @@ final class ObserverKeys {
 
     /** Whether the log in "now", up to its high watermark, lacks a record that "before" has in [from, until). */
     static boolean areMissing(File before, long from, long until, File now, long highWatermark) throws IOException {
-        // A leader that has lost an abort marker commits those records with the producer's next transaction.
-        Set<Long> aborted = new HashSet<>();
-        try (Reader old = new Reader(before, from, until)) {
-            old.onAborted = version -> aborted.add(version.offset);
-            for (long offset = old.nextOffset(); offset < Long.MAX_VALUE; offset = old.nextOffset()) {
-                old.readBelow(offset + 1, (key, version) -> { });
-                if (aborted.size() > MAX_KEYS) return true;
-            }
-        }
-
-        Set<Long> disputed = new HashSet<>();
         Map<Long, Version> lacking = new HashMap<>();
         // The records of transactions that are open at "until" must be found too, but replace no committed one.
         Map<Long, Version> open = new HashMap<>();
         BiConsumer<Long, Version> found = (key, version) -> {
-            if (aborted.contains(version.offset)) disputed.add(key);
             remove(lacking, key, version);
             remove(open, key, version);
         };
@@ -62,16 +50,16 @@ final class ObserverKeys {
             for (long offset = old.nextOffset(); offset < until; offset = old.nextOffset()) {
                 present.readBelow(Math.min(offset, highWatermark), found);
                 old.readBelow(offset + 1, lacking::put);
-                if (lacking.size() > MAX_KEYS) return true;
+                if (lacking.size() + old.aborts.size() > MAX_KEYS) return true;
             }
             present.readBelow(Math.min(until, highWatermark), found);
-            old.readOpen((key, version) -> {
-                if (!aborted.contains(version.offset)) open.merge(key, version, ObserverKeys::mostNeeded);
-            });
+            // Without an abort marker, the producer's next commit would cover the aborted records.
+            if (!present.aborts.containsAll(old.aborts)) return true;
+            old.readOpen((key, version) -> open.merge(key, version, ObserverKeys::mostNeeded));
             present.readOpen((key, version) -> open.computeIfPresent(key, (k, own) -> own.offset == version.offset ? null : own));
             present.readBelow(highWatermark, found);
         }
-        if (!disputed.isEmpty() || hasValues(lacking) || hasValues(open)) return true;
+        if (hasValues(lacking) || hasValues(open)) return true;
 
         // Only tombstones are left. They may expire, but only after the values that they have deleted.
         lacking.putAll(open);
@@ -108,7 +96,8 @@ final class ObserverKeys {
         private Iterator<? extends RecordBatch> batches = Collections.emptyIterator();
         private RecordBatch next;
         private final Map<Long, Map<Long, Version>> transactions = new HashMap<>();
-        Consumer<Version> onAborted = version -> { };
+        /** The offset and the producer of each abort marker in the range. */
+        final Set<List<Long>> aborts = new HashSet<>();
 
         Reader(File dir, long from, long until) throws IOException {
             this.from = from;
@@ -146,12 +135,13 @@ final class ObserverKeys {
                 visitor.andThen((key, version) -> transactions.values().forEach(keys -> remove(keys, key, version)));
             for (; nextOffset() < offset; next = null) {
                 for (Record record : next) {
+                    boolean isInRange = from <= record.offset() && record.offset() < until;
                     if (next.isControlBatch()) {
                         Map<Long, Version> keys = transactions.remove(next.producerId());
-                        if (keys == null) continue;
-                        if (ControlRecordType.parse(record.key()) == ControlRecordType.COMMIT) keys.forEach(commit);
-                        else keys.values().forEach(onAborted);
-                    } else if (record.hasKey() && from <= record.offset() && record.offset() < until) {
+                        boolean isAbort = ControlRecordType.parse(record.key()) == ControlRecordType.ABORT;
+                        if (isAbort && isInRange) aborts.add(Arrays.asList(record.offset(), next.producerId()));
+                        if (!isAbort && keys != null) keys.forEach(commit);
+                    } else if (record.hasKey() && isInRange) {
                         byte[] bytes = Utils.toArray(record.key());
                         long key = (long) Utils.murmur2(bytes) << 32 ^ Arrays.hashCode(bytes);
                         if (!next.isTransactional()) commit.accept(key, new Version(record));

@@ -16,8 +16,9 @@ import java.util.regex.Pattern;
  * The leader may have lost them, or can lose them meanwhile. They are hard links in a subdirectory, which Kafka ignores.
  */
 public final class ObserverOldCopy {
-    /** What has to happen before an old copy is deleted, besides that the new log catches up. */
+    /** What else allows deleting an old copy, besides that a leader has deleted its records. */
     public enum Check {
+        /** Nothing, because the new log starts after it. */
         NONE(""),
         /** The new log must have its keys. */
         KEYS("keys-"),
@@ -97,15 +98,15 @@ public final class ObserverOldCopy {
             File segments = new File(dir, name);
             Check check = Arrays.stream(Check.values()).filter(value -> value.label.equals(copy.group(3))).findAny().get();
             boolean hasCaughtUp = (caughtUpIn == keptIn || caughtUpIn >= 0 && check == Check.KEYS) && caughtUpAt >= oldEnd;
-            boolean startsLate = start > deletions.get(dir) && start > firstOffset(segments);
+            boolean isOutOfReach = check == Check.NONE || start > deletions.get(dir) && start > firstOffset(segments);
             if (oldEnd <= deletions.get(dir)) {
                 Utils.delete(segments);
             } else if (check == Check.OPERATOR) {
                 compared = segments.getPath();
-            } else if (startsLate || !hasCaughtUp) {
-                if (leaderEpoch != keptIn || startsLate && caughtUpIn >= 0) doubtful = segments.getPath();
+            } else if (isOutOfReach || !hasCaughtUp) {
+                if (leaderEpoch != keptIn || isOutOfReach && caughtUpIn >= 0) doubtful = segments.getPath();
             } else {
-                Keys keys = check == Check.NONE ? Keys.PRESENT : compare(segments, start, oldEnd, dir, highWatermark);
+                Keys keys = compare(segments, start, oldEnd, dir, highWatermark);
                 if (keys == Keys.PRESENT) Utils.delete(segments);
                 else if (keys == Keys.UNKNOWN || check == Check.KEYS) doubtful = segments.getPath();
                 else compared = leaveToOperator(segments.toPath());

@@ -13,6 +13,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.IntFunction;
 
 import kafka.server.metadata.KRaftMetadataCache;
 import org.apache.kafka.common.Uuid;
@@ -147,6 +148,27 @@ public class LostStartTest extends PartitionFixture {
         receiveStart(10);
         assertFalse(reportsOldCopy());
         assertEquals(0, oldCopyBytes());
+    }
+
+    @Test
+    public void whatAFollowerHasSkippedStaysIfItsLogGoesBackToTheStart() {
+        follow(2, FOLLOWER);
+        fetcher().truncateFullyAndStartAt(topicPartition(), 20);
+        receiveStart(0);
+        partition().truncateFullyAndStartAt(0, false, Optional.empty());
+        assertTrue(reportsOldCopy());
+    }
+
+    @Test
+    public void aFollowerWithANewerEpochBelowTheStartHasDiverged() {
+        leadAgain(3);
+        var params = new FetchParams(FOLLOWER, 1, 0, 1, 1 << 20, FetchIsolation.LOG_END, Optional.empty());
+        IntFunction<LogReadInfo> fetchAfter = epoch -> partition().fetchRecords(params,
+            new FetchRequest.PartitionData(Uuid.ZERO_UUID, 4, 0, 1 << 20, Optional.empty(), Optional.of(epoch)),
+            0, 1 << 20, true, false);
+
+        assertEquals(1, fetchAfter.apply(2).divergingEpoch.get().epoch());
+        assertThrows(OffsetOutOfRangeException.class, () -> fetchAfter.apply(1));
     }
 
     /** A starting broker has yet to apply its dynamic defaults. */

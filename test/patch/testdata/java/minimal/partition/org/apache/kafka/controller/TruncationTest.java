@@ -581,7 +581,8 @@ public class TruncationTest extends PartitionFixture {
         a -a,   11, a,    true
         a,      30, a?,   true
         a,      30, a!,   false
-        a? b,   30, b,    false
+        a? b,   30, b,    true
+        a? b,   11, c? b, false
         a! b,   30, b,    true
         # a transaction's record does not replace a later one, although its marker comes after that
         a( a ), 11, a( b ), true
@@ -589,6 +590,7 @@ public class TruncationTest extends PartitionFixture {
         # the leader has lost an abort marker, and has committed the record
         a a?,   12, a!,   true
         a a?,   11, a a!, true
+        a a?,   11, a a(, true
         a a?,   11, a a?, false
         # the old log ends inside a transaction
         a(,     30, b,    true
