@@ -305,7 +305,7 @@ private class GuardView extends ObserverTruncationGuard.Log with PartitionListen
   override def endOfEpoch(epoch: Int): EpochEndOffset = lastOffsetForLeaderEpoch(Optional.empty[Integer], epoch, false)
   override def isCompacted: Boolean = local.config.compact
   override def allowsUncleanElections: Boolean = local.config.uncleanLeaderElectionEnable
-  override def empty(end: Long): Unit = startOver(end, ObserverOldCopy.Check.KEYS)
+  override def empty(end: Long, check: ObserverOldCopy.Check): Unit = startOver(end, check)
 
   override def hasRecords(from: Long, until: Long): Boolean = {
     val first = from.max(local.logStartOffset)

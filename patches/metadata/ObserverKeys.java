@@ -29,9 +29,11 @@ final class ObserverKeys {
     /** One record of a key. */
     private static final class Version {
         final long offset;
+        final int epoch;
         final boolean hasValue;
 
-        Version(Record record) {
+        Version(Record record, int epoch) {
+            this.epoch = epoch;
             offset = record.offset();
             hasValue = record.hasValue();
         }
@@ -64,10 +66,14 @@ final class ObserverKeys {
         // Only tombstones are left. They may expire, but only after the values that they have deleted.
         lacking.putAll(open);
         if (lacking.isEmpty()) return false;
+        Map<Long, Version> last = new HashMap<>(lacking);
         try (Reader present = new Reader(now, from, highWatermark)) {
-            present.readBelow(highWatermark, lacking::replace);
+            present.readBelow(highWatermark, last::replace);
+            present.readOpen((key, version) -> {
+                if (version.hasValue && lacking.containsKey(key) && version.offset < lacking.get(key).offset) last.put(key, version);
+            });
         }
-        return hasValues(lacking);
+        return hasValues(last);
     }
 
     /** Chooses between the records of two open transactions, either of which may be the only one that commits. */
@@ -77,7 +83,7 @@ final class ObserverKeys {
     }
 
     private static void remove(Map<Long, Version> keys, long key, Version successor) {
-        keys.computeIfPresent(key, (ignored, version) -> version.offset <= successor.offset ? null : version);
+        keys.computeIfPresent(key, (k, own) -> own.offset <= successor.offset && own.epoch <= successor.epoch ? null : own);
     }
 
     private static boolean hasValues(Map<Long, Version> keys) {
@@ -144,8 +150,9 @@ final class ObserverKeys {
                     } else if (record.hasKey() && isInRange) {
                         byte[] bytes = Utils.toArray(record.key());
                         long key = (long) Utils.murmur2(bytes) << 32 ^ Arrays.hashCode(bytes);
-                        if (!next.isTransactional()) commit.accept(key, new Version(record));
-                        else transactions.computeIfAbsent(next.producerId(), id -> new HashMap<>()).put(key, new Version(record));
+                        Version version = new Version(record, next.partitionLeaderEpoch());
+                        if (!next.isTransactional()) commit.accept(key, version);
+                        else transactions.computeIfAbsent(next.producerId(), id -> new HashMap<>()).put(key, version);
                     }
                 }
             }

@@ -18,7 +18,7 @@ import java.util.regex.Pattern;
 public final class ObserverOldCopy {
     /** What else allows deleting an old copy, besides that a leader has deleted its records. */
     public enum Check {
-        /** Nothing, because the new log starts after it. */
+        /** Nothing. */
         NONE(""),
         /** The new log must have its keys. */
         KEYS("keys-"),

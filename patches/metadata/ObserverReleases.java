@@ -29,8 +29,8 @@ final class ObserverReleases {
     static final class Election {
         final long epoch;
         final long end;
+        final long lastEpoch;
         private final String winner;
-        private final long lastEpoch;
 
         private Election(Matcher entry) {
             epoch = Long.parseLong(entry.group(2));

@@ -42,7 +42,7 @@ public final class ObserverTruncationGuard {
         boolean isCompacted();
         boolean allowsUncleanElections();
         /** Starts over; see {@link ObserverOldCopy#keep}. */
-        void empty(long end);
+        void empty(long end, ObserverOldCopy.Check check);
     }
 
     /** The broker that the replica follows. */
@@ -83,6 +83,8 @@ public final class ObserverTruncationGuard {
     /** The last epoch that this log may share with the leader of the epoch askIn; see {@link #epochToCompare}. */
     private volatile int askFor;
     private volatile int askIn = NEVER;
+    /** The last leader epoch in which this replica has asked for the end of an elected log. */
+    private volatile int electionCheckedIn = NEVER;
 
     /** The last leader epoch in which an unfinished copy has asked for the records that its gaps depend on. */
     private volatile int gapsCheckedIn = NEVER;
@@ -171,6 +173,14 @@ public final class ObserverTruncationGuard {
             boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
             if (isAccepted || electedEnd != Long.MAX_VALUE) givenUpIn = leaderEpoch;
 
+            // An answer about this log's epochs cannot show an elected log that ends in a later one.
+            long electedEpoch = elections.stream().mapToLong(election -> election.lastEpoch).max().orElse(-1);
+            if (givenUpIn != leaderEpoch && from < committed && log.lastEpoch() < electedEpoch && electionCheckedIn != leaderEpoch) {
+                askFor = (int) electedEpoch;
+                askIn = electionCheckedIn = leaderEpoch;
+                return false;
+            }
+
             // If the leader's log is not known to be the elected one, only this round is allowed.
             boolean isHarmless = givenUpIn == leaderEpoch || !elections.isEmpty() && from >= committed;
             Optional<Boolean> isLoss = isHarmless ? Optional.of(false) : hasLost(leader, from, leaderEnd);
@@ -185,8 +195,12 @@ public final class ObserverTruncationGuard {
             // Compaction can also hide a fork from the leader. And a cleaner, here or on the broker that this log was
             // copied from, may have removed older values in favor of the records that are given up.
             boolean mayHideFork = fork() < from && leaderEnd < electedEnd;
-            if (hasInvalidGaps || log.isCompacted() && (mayHideFork || log.hasRecords(from, committed)))
-                log.empty(isHarmless ? Math.min(from, fork()) : committed);
+            boolean removesCommitted = log.hasRecords(from, committed);
+            if (hasInvalidGaps || log.isCompacted() && (mayHideFork || removesCommitted)) {
+                // Nothing proves that a leader's gap has had these records, so only an operator may delete them.
+                ObserverOldCopy.Check check = removesCommitted && !isHarmless ? ObserverOldCopy.Check.NONE : ObserverOldCopy.Check.KEYS;
+                log.empty(isHarmless ? Math.min(from, fork()) : committed, check);
+            }
             resume();
         }
         if (from < committed) setCommitted(Math.min(from, log.endOffset()));

@@ -153,6 +153,16 @@ func electALongerOlderLog(c guardedCluster) {
 	acknowledged := c.commit(topic, 10, 20, 2, 4)
 	replace(2, 1)
 	c.requireKept(topic, acknowledged, 10, 4)
+	if c.profile != versions.Minimal {
+		return
+	}
+
+	// The former leader has written nothing since, so its log ends in an earlier epoch than the elected one.
+	c.Stop(1)
+	c.AwaitLeader(topic, -1)
+	c.Command(exit.Done, "elect", topic, "--fenced", "--yes")
+	c.Restart(1, 2)
+	c.requireFollowing(topic, acknowledged, 1, 2, 4)
 }
 
 // requireNoNote requires that no cluster default has the prefix.

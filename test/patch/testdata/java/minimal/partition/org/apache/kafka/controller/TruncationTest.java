@@ -600,15 +600,15 @@ public class TruncationTest extends PartitionFixture {
         a -a(,  30, b,    true
         a -a(,  30, -a,   false
         a( -a,  30, b,    false
+        a( -a,  11, a(,   true
         """)
     public void theOldCopyStaysIfTheNewLogLacksAKey(String before, long offset, String now, boolean stays) throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
         receiveKeys(11, before);
         var lastSegment = partition().localLogOrException().activeSegment().log().file().toPath().getFileName();
         follow(6, 102);
-        leadersFirstOffset = 30;
-        diverge(3, 30);
-        assertEquals(0, logEnd());
+        partition().observerOldCopy().keep(partition().localLogOrException().dir(), logEnd(), 6, ObserverOldCopy.Check.KEYS);
+        partition().truncateFullyAndStartAt(0, false, Optional.empty());
         var oldCopy = partition().localLogOrException().dir().listFiles(File::isDirectory)[0].toPath();
         Files.write(oldCopy.resolve(lastSegment), new byte[100], StandardOpenOption.APPEND); // as with preallocate=true
 
@@ -618,6 +618,42 @@ public class TruncationTest extends PartitionFixture {
 
         assertEquals(stays, oldCopyBytes() > 0);
         assertEquals(stays, partition().observerOldCopy().unconfirmed != null);
+    }
+
+    @Test
+    public void onlyAnOperatorDeletesRecordsThatLieInALeadersGap() {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        receiveKeys(11, "a");
+        follow(6, 102);
+        leadersFirstOffset = 30;
+        diverge(3, 30);
+        assertEquals(0, logEnd());
+
+        receiveKeys(30, "a");
+        partition().deleteOldCopy();
+        assertTrue(oldCopyBytes() > 0 && partition().observerOldCopy().unconfirmed != null);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"20, 10", "19, 11"})
+    public void aReplicaAsksForAnElectedLogThatEndsInALaterEpoch(long endOf4, long end) {
+        observeTwoEpochs(Map.of());
+        decide("elected", "ID/0:5:20@4");
+        follow(6, 102);
+        ReplicaFetcherThread fetcher = fetcher();
+        doAnswer(call -> {
+            int epoch = call.<Map<?, OffsetForLeaderPartition>>getArgument(0).get(topicPartition()).leaderEpoch();
+            return Map.of(topicPartition(), new EpochEndOffset().setLeaderEpoch(epoch == 4 ? 4 : 1).setEndOffset(epoch == 4 ? endOf4 : 10));
+        }).when(fetcher.leader()).fetchEpochEndOffsets(any());
+        doReturn(new ResultWithPartitions<>(Optional.empty(), Set.of())).when(fetcher.leader()).buildFetch(any());
+
+        diverge(1, 10);
+        for (int round = 0; round < 3; round++) {
+            fetcher.markPartitionsForTruncation(topicPartition(), Long.MAX_VALUE);
+            fetcher.doWork();
+        }
+        assertEquals(end, logEnd());
+        assertEquals(end == 11, isStopped());
     }
 
     private void receiveKeys(long offset, String keys) {
