@@ -80,3 +80,9 @@ controller.quorum.voters=101@%[3]s,102@%[3]s,103@%[2]s
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "meta.properties"), []byte(identity), 0o644))
 	return config, segment
 }
+
+// RequireRecovered is [Incident.RequireEachOnce] with the exports that the report lists.
+func (c *Incident) RequireRecovered() {
+	c.T.Helper()
+	c.RequireEachOnce(c.Exported())
+}

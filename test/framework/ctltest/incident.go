@@ -56,12 +56,6 @@ func (c *Incident) Diverge() {
 	c.WriteOrders(3)
 }
 
-// RequireRecovered is [Incident.RequireEachOnce] with the exports that the report lists.
-func (c *Incident) RequireRecovered() {
-	c.T.Helper()
-	c.RequireEachOnce(c.Exported())
-}
-
 // RequireEachOnce requires the original configuration, and each acknowledged record exactly once: either on every
 // replica, or in exported.
 func (c *Incident) RequireEachOnce(exported []segment.Record) {
