@@ -56,6 +56,7 @@ nav:
       - Recovery and the lease: full/recovery.md
   - Reference:
       - Configuration and compatibility: reference/configuration.md
+      - Versions and compatibility: reference/compatibility.md
       - Status and JSON: reference/status.md
       - observer-patch: reference/observer-patch.md
       - observerctl: reference/observerctl.md

@@ -1,5 +1,5 @@
 // Package compat_test checks that JSON output, recipes and stored state stay backward compatible, as "What stays
-// compatible" in CHANGELOG.md promises. Golden files cannot check this, because 'make update' rewrites them.
+// compatible" in the reference promises. Golden files cannot check this, because 'make update' rewrites them.
 //
 // testdata/formats lists the fields of each format, and 'make update' only adds to those lists. testdata/0.1.0 contains
 // state that was stored by release 0.1.0, and is never rewritten.
@@ -154,7 +154,7 @@ func checkList(t *testing.T, path string, present []string) {
 	added := lo.Without(present, promised...)
 	if len(broken) > 0 {
 		t.Fatalf("%s promises what the code no longer has:\n\t%s\nNew in the code: %q\n"+
-			"Scripts or stored state rely on these lines; see \"What stays compatible\" in CHANGELOG.md. Restore them, and "+
+			"Scripts or stored state rely on these lines; see \"What stays compatible\" in the reference. Restore them, and "+
 			"add a field instead. Delete a line by hand only if no release has had it, or for a new major version.",
 			path, strings.Join(broken, "\n\t"), added)
 	}

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/samber/lo"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -49,7 +48,6 @@ func (f figures) measurements() map[string]generator {
 		"partition-results":   f.partitionResults,
 		"replication-results": f.results("replication"),
 		"soak-results":        f.soakResults,
-		"throughput-results":  f.throughputResults,
 	}
 }
 
@@ -88,17 +86,6 @@ func (f figures) latencySummary(t *testing.T) string {
 	return strings.TrimSpace(fmt.Sprintf(
 		"%s %s with the %s profile and one write at a time, on one machine with a simulated round trip. %s",
 		r.Report.Headline, link, r.Data.Profile, r.Staleness.Notice())) + "\n"
-}
-
-// throughputResults returns a table with the leader's results, because the leader does most of the work for a write.
-func (f figures) throughputResults(t *testing.T) string {
-	suite, found := lo.Find(f.Suites, func(s inventory.Suite) bool { return s.Name() == evidence.Throughput{}.Name() })
-	require.True(t, found, "run 'make throughput'")
-
-	var page report.Page
-	page.Text(suite.Staleness.Notice())
-	page.Table(suite.Suite.(*evidence.Throughput).Table(evidence.AsLeader))
-	return page.String()
 }
 
 // partitionResults returns a table with the RPO and RTO of the scenarios that cut two sites apart.

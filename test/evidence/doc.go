@@ -10,7 +10,6 @@
 //	VERSION-MODE/results.json.zst   the plans and outcomes of those runs, by NAME
 //	experiments/NAME/data.json.zst  see package experiment
 //	mutation.json                   a [Mutation]
-//	replaced.yaml                   the failed runs that were replaced or evaluated again
 //	throughput.json                 a [Throughput]
 //	upstream-tests.json             an [UpstreamTests]
 //

@@ -172,6 +172,6 @@ func (t Throughput) describe(page *report.Page) {
 		conditions = append(conditions, fmt.Sprintf("%s: on %s (commit %s), with Kafka %s, %d CPUs and the JVM flags `%s`",
 			run.jars(), run.Date, run.Commit, run.Patch.Release, run.CPUs, strings.Join(run.JVMFlags, " ")))
 	}
-	page.Textf("Also see the %s. These were measured:", report.Link("earlier runs", "replaced.md"))
+	page.Text("We have not found the cause of the patch's cost. These were measured:")
 	page.List(conditions...)
 }

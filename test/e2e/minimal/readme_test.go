@@ -31,7 +31,7 @@ import (
 
 // TestReadme starts with four stock brokers, whose topics Kafka has placed, and with running applications. It installs
 // the patch, and makes broker 4 the observer. It then loses the zones of brokers 2 and 3 and the active controller
-// without a sign, once with watch and once with automatic promotion, and returns to stock jars.
+// without a sign, once with automatic promotion and once with watch, and returns to stock jars.
 func TestReadme(t *testing.T) {
 	tier.Shard(t, "minimal")
 	tier.Requires(t, link.Available())
@@ -41,11 +41,18 @@ func TestReadme(t *testing.T) {
 		nodes := append(lo.RangeFrom[int32](localkafka.FirstController, o.Cluster.Spec.Controllers), 1, 2, 3, 4)
 
 		o.roll(minimalJars, nodes)
-		o.follow(readme, "4. Adopt a cluster")
-		o.follow(readme, "5. Rehearse")
+		o.follow(readme, "Use it on a cluster")
+		o.follow(guide, "Rehearse")
 		o.awaitObserver()
 		o.addTopic()
 
+		o.moveControllerBehindLink()
+		o.loseTwoZones("policy on")
+		o.regainTwoZones()
+		o.awaitObserver()
+		require.NoError(t, o.watch.Terminate())
+
+		o.follow(guide, "Promote with an audit log")
 		o.moveControllerBehindLink()
 		o.loseTwoZones("watch")
 		o.regainTwoZones()
@@ -53,13 +60,7 @@ func TestReadme(t *testing.T) {
 		o.awaitObserver()
 		require.NoError(t, o.watch.Terminate())
 
-		o.Command(exit.Done, "policy", "on", "--yes")
-		o.moveControllerBehindLink()
-		o.loseTwoZones("policy on")
-		o.regainTwoZones()
-		o.awaitObserver()
-
-		o.follow(readme, "6. Go back to stock jars")
+		o.follow("docs/ship/deploy.md", "Remove the patch")
 		slices.Reverse(nodes)
 		o.roll(framework.StockJars, nodes)
 		for key := range o.Defaults(t, 1) {
@@ -221,7 +222,7 @@ func (o *adopter) moveControllerBehindLink() {
 	}
 
 	// Let broker 1 change ISRs through this controller, so that it has a connection to lose.
-	o.follow(readme, "5. Rehearse")
+	o.follow(guide, "Rehearse")
 	o.awaitAllWrites()
 }
 

@@ -37,11 +37,10 @@ func (inv *Inventory) renderIndex() (string, error) {
 	page.Text(resultsIntroduction)
 	page.Table(inv.overview())
 
-	page.Heading(2, "Missed targets and failed runs") // the changelog links here
+	page.Heading(2, "Missed targets and failed runs")
 	page.List(inv.problems()...)
-	page.Textf("A target is inconclusive if the measurement was too noisy to decide it. The throughput's page lists its "+
-		"own inconclusive targets. %s describes the earlier runs that failed or missed a target.",
-		report.Link(replacedTitle, replacedPage))
+	page.Text("A target is inconclusive if the measurement was too noisy to decide it. The throughput's page lists its " +
+		"own inconclusive targets.")
 	return page.String(), nil
 }
 

@@ -33,7 +33,6 @@ type Inventory struct {
 	Runs        Runs
 	Experiments []experiment.Result
 	Suites      []Suite
-	Replaced    []ReplacedRun
 }
 
 // Suite is the stored result of a long test.
@@ -51,7 +50,7 @@ func newSuites() []evidence.Suite {
 // It fails if a run lacks its history or its outcome, or is in the wrong place.
 func Load(root string, current evidence.Current) (*Inventory, error) {
 	inv := &Inventory{Root: root, Current: current}
-	for _, load := range []func() error{inv.loadRuns, inv.loadExperiments, inv.loadSuites, inv.loadReplaced} {
+	for _, load := range []func() error{inv.loadRuns, inv.loadExperiments, inv.loadSuites} {
 		if err := load(); err != nil {
 			return nil, err
 		}
@@ -127,7 +126,7 @@ func (inv *Inventory) Pages() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	pages := map[string]string{indexFile: index, replacedPage: inv.renderReplaced()}
+	pages := map[string]string{indexFile: index}
 	for version, runs := range lo.GroupBy(inv.Runs, Run.version) {
 		pages[version+".md"] = renderVersion(version, runs)
 	}

@@ -250,20 +250,7 @@ func TestEveryStalePageSaysSo(t *testing.T) {
 	pages, err := inv.Pages()
 	require.NoError(t, err)
 	require.Greater(t, len(pages), len(inv.Experiments)+len(inv.Suites))
-	delete(pages, replacedPage)
 	for name, page := range pages {
 		assert.True(t, strings.Contains(page, string(evidence.PatchChanged)), "%s has no label", name)
 	}
-}
-
-func TestReplacedRunsHaveAPage(t *testing.T) {
-	root := t.TempDir()
-	entry := "- {run: S1, cause: a full disk, action: repeated}"
-	require.NoError(t, os.WriteFile(filepath.Join(root, replacedFile), []byte(entry), 0o644))
-
-	inv, err := Load(root, evidence.Current{})
-	require.NoError(t, err)
-	pages, err := inv.Pages()
-	require.NoError(t, err)
-	assert.Contains(t, pages[replacedPage], "## S1\n\na full disk\n\nrepeated")
 }
