@@ -53,6 +53,9 @@ anchors:
   after: "private[server] val GaugeMetricNames = Set("
 - hunk: write-gate-state
   after: "metricsGroup.newGauge(ProducerIdCountMetricName"
+- hunk: abort-markers/list
+  releases: ">=4.1"
+  after: "metricsGroup.newGauge(ProducerIdCountMetricName"
 - hunk: state-registry
   after: "metricsGroup.newGauge(ProducerIdCountMetricName"
 - hunk: state-registry/remove

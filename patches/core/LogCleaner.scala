@@ -28,5 +28,5 @@ private def isRecentAbort(batch: RecordBatch, nowMs: Long): Boolean =
 // endregion
 
 // region abort-markers: that replica would publish the aborted records, and compact committed ones away in their favor
-UPSTREAM && !isRecentAbort(batch, this.currentTime)
+UPSTREAM && !(isRecentAbort(batch, this.currentTime) && org.apache.kafka.metadata.observer.ObserverConfig.hasList)
 // endregion

@@ -106,6 +106,9 @@ private def startOver(end: Long, check: ObserverOldCopy.Check): Unit = observerO
   trackTruncation(isFuture = false)(truncateFullyAndStartAt(0, isFuture = false))
 }
 
+def onAppended(end: Long, leadersHighWatermark: Long): Unit =
+  observerOldCopy.onAppended(getLeaderEpoch, end, leadersHighWatermark)
+
 def keepsOldCopy: Boolean = log.exists(log => ObserverOldCopy.existsIn(log.dir))
 
 /** The value of observer.state.old-keys.TOPIC-PARTITION. */
@@ -318,7 +321,9 @@ private class GuardView extends ObserverTruncationGuard.Log with PartitionListen
     if (log.isDefined) truncationGuard.onHighWatermark(offset)
 }
 
-val truncationGuard: ObserverTruncationGuard = new ObserverTruncationGuard(localBrokerId, new GuardView, observerGaps)
+private def newGuard = new ObserverTruncationGuard(localBrokerId, new GuardView, observerGaps)
+/** Each log gets a guard of its own. Until there is one, this guard is idle. */
+@volatile var truncationGuard: ObserverTruncationGuard = newGuard
 listeners.add(new GuardView)
 
 private def hasObserverList: Boolean = ObserverConfig.hasList
@@ -360,6 +365,7 @@ private def restoreEpochs(log: UnifiedLog): Unit = Option(log.leaderEpochCache).
 if (hasObserverList) scala.util.Try(restoreEpochs(log))
 if (!isFutureReplica) {
   this.log = Some(log) // the caller does this too, but only after the guard has read the log
+  truncationGuard = newGuard
   truncationGuard.load()
 }
 // endregion

@@ -28,7 +28,7 @@ partition.skipToLeadersStart(knowsRetention = !replicaMgr.isStarting)(UPSTREAM)
 // endregion
 
 // region start-over: the old copy of a log is no longer needed once the new one has caught up
-partition.observerOldCopy.onAppended(partition.getLeaderEpoch, log.logEndOffset, partitionData.highWatermark)
+partition.onAppended(log.logEndOffset, partitionData.highWatermark)
 // endregion
 
 // region truncation-guard: a stopped replica stays in the state Truncating, where it compares epochs and never fetches

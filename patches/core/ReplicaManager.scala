@@ -26,6 +26,10 @@ scheduler.schedule("observer-old-copy", () => onlinePartitionsIterator.foreach {
 }, 2000L, 2000L)
 // endregion
 
+// region abort-markers/list: the cleaner starts after this class has been created
+org.apache.kafka.storage.internals.log.Cleaner.hasObserverList = () => ObserverConfig.hasList
+// endregion
+
 // region lost-start: after a crash, a topic that was created again would otherwise inherit the start of the old one
 logManager.checkpointLogStartOffsets()
 // endregion

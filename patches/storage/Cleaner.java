@@ -21,6 +21,9 @@ startsLeaderEpoch(batch) || UPSTREAM
 // endregion
 
 // region abort-markers/declare: a replica that missed such a marker would take the producer's next commit for it
+/** The broker sets this, because this module cannot read the observer list. */
+public static volatile java.util.function.BooleanSupplier hasObserverList = () -> false;
+
 private static boolean isRecentAbort(RecordBatch batch, long nowMs) {
     if (!batch.isControlBatch() || nowMs - batch.maxTimestamp() > java.time.Duration.ofDays(365).toMillis()) return false;
     java.util.Iterator<Record> markers = batch.iterator();
@@ -31,5 +34,5 @@ private static boolean isRecentAbort(RecordBatch batch, long nowMs) {
 // endregion
 
 // region abort-markers: that replica would publish the aborted records, and compact committed ones away in their favor
-UPSTREAM && !isRecentAbort(batch, this.currentTime)
+UPSTREAM && !(isRecentAbort(batch, this.currentTime) && hasObserverList.getAsBoolean())
 // endregion

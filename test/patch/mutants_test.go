@@ -135,7 +135,9 @@ var mutants = map[build][]mutant{
 		{
 			hook: "abort-markers",
 			test: "TombstonesTest#theCleanerKeepsAnAbortMarkerForAYear(org.apache.kafka.common.record.ControlRecordType," +
-				"int,boolean)",
+				"int,boolean,boolean)",
+			from: "ofDays(365)",
+			to:   "ofDays(0)",
 		},
 		{hook: "empty-tail", test: "TombstonesTest#aLogEndsAtItsLastRecordUnlessTheGapAfterItWasFlushed(boolean,long)"},
 		{hook: "gaps", test: "TruncationTest#aCopyWithAGapIsUnfinished"},

@@ -84,6 +84,12 @@ public final class ObserverConfig {
         used = parsed.used;
     }
 
+    /** Whether the cluster or any topic has an observer list. */
+    public static boolean hasList() {
+        return ObserverReplicas.ofCluster().isConfigured() || current.configs.keySet().stream()
+            .anyMatch(key -> key.startsWith(PREFIX) && (key.endsWith(".broker.ids") || key.endsWith(".racks")));
+    }
+
     public static ObserverConfig current() {
         return current;
     }

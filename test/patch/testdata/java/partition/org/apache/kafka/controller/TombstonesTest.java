@@ -64,8 +64,9 @@ public class TombstonesTest extends PartitionFixture {
     }
 
     @ParameterizedTest
-    @CsvSource({"ABORT, 364, true", "ABORT, 366, false", "COMMIT, 0, false"})
-    public void theCleanerKeepsAnAbortMarkerForAYear(ControlRecordType type, int days, boolean stays) throws Exception {
+    @CsvSource({"ABORT, 364, true, true", "ABORT, 366, true, false", "COMMIT, 0, true, false", "ABORT, 0, false, false"})
+    public void theCleanerKeepsAnAbortMarkerForAYear(ControlRecordType type, int days, boolean hasList, boolean stays)
+        throws Exception {
         var log = partition().localLogOrException();
         append(4, MemoryRecords.withTransactionalRecords(11, Compression.NONE, 7, (short) 0, 0, 3, RECORD), 12);
         var marker = new EndTransactionMarker(type, 0);
@@ -73,6 +74,8 @@ public class TombstonesTest extends PartitionFixture {
         append(4, MemoryRecords.withEndTransactionMarker(12, writtenMs, 3, 7, (short) 0, marker), 13);
         append(4, MemoryRecords.withIdempotentRecords(13, Compression.NONE, 7, (short) 1, 0, 3, RECORD), 14);
         log.roll();
+        if (!hasList) configure(Map.of());
+        withReplicaManager(replicas -> { }); // connects the cleaner to the list
         for (int pass = 0; pass < 4; pass++) {
             clean();
             time().sleep(RETENTION_MS + 1);
