@@ -172,6 +172,6 @@ func (t Throughput) describe(page *report.Page) {
 		conditions = append(conditions, fmt.Sprintf("%s: on %s (commit %s), with Kafka %s, %d CPUs and the JVM flags `%s`",
 			run.jars(), run.Date, run.Commit, run.Patch.Release, run.CPUs, strings.Join(run.JVMFlags, " ")))
 	}
-	page.Text("We have not found the cause of the patch's cost. These were measured:")
+	page.Text("The cause of the patch's cost is unknown. The conditions of each measurement:")
 	page.List(conditions...)
 }

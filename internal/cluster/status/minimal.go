@@ -61,7 +61,7 @@ func (f *Facts) adviseElection(finding *Finding) {
 		step.Targets.Partitions = needingStop
 		finding.Advice = append(finding.Advice, step)
 	case slices.ContainsFunc(plan.Blocked, func(e triage.Election) bool { return len(e.Logs) == 0 }):
-	case len(plan.Blocked) == 0 && f.HasDiverged(): // restoreAdvice has the election that keeps those records too
+	case len(plan.Blocked) == 0 && f.HasDiverged(): // restoreAdvice suggests an election that keeps those records
 	default:
 		finding.ExplainRefusal(step, refusal).Advice = append(finding.Advice, chooseLog)
 	}

@@ -20,7 +20,7 @@ type Report struct {
 	Recovery *state.Outstanding `json:"recovery"`
 }
 
-// diagnosis has what the commands of the full profile have stored in a cluster. Each field may be nil.
+// diagnosis contains the state that the full profile stores in a cluster. Each field may be nil.
 type diagnosis struct {
 	open       *state.Outstanding
 	stored     *state.State

@@ -20,7 +20,7 @@ type FullProfile struct {
 	NewElection func(*pflag.FlagSet, *Changer) Election
 }
 
-// ElectRequest has the arguments of elect that both profiles know.
+// ElectRequest contains the arguments of elect that apply to both profiles.
 type ElectRequest struct {
 	Selection, SkipGroups []string
 	Fenced, Verbose       bool
