@@ -13,7 +13,7 @@ layers:
     would reject every change to a topic with an unknown config, which would
     prevent a rollback.
   classes: [ObserverConfig, ObserverReplicas, ObserverSettings, ObserverNotes, ObserverReleases, ObserverState]
-  hooks: [config-cache, config-describe, config-static, state-registry]
+  hooks: [config, config-cache, config-describe, config-static, state-registry, zk-config]
 
 - name: promotion
   subject: Promote an observer for each rack that has left the ISR
@@ -135,6 +135,8 @@ layers:
   - isolation
   - isolation-metadata
   - isolation-read
+  - reassignment-add
+  - zk-reassignment
 
 - name: hold
   subject: Hold clients while a failover repairs their state

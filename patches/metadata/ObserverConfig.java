@@ -48,8 +48,8 @@ public final class ObserverConfig {
         return !ObserverIds.isConfigured() && !ObserverIds.problem().isEmpty();
     }
 
-    /** Replaces this node's current configuration. The map must be an immutable snapshot. brokers is unused. */
-    public static synchronized void update(Map<String, String> configs, Object brokers) {
+    /** Replaces this node's current configuration. The map must be an immutable snapshot. */
+    public static synchronized void update(Map<String, String> configs) {
         if (configs.equals(current.configs)) return;
         configs.forEach((key, value) -> {
             if (value.equals(current.configs.get(key))) return;

@@ -5,8 +5,6 @@ import java.util.Set;
 
 /** The observer brokers at one moment: observer.broker.ids or, if that is not set, the observer.ids file. */
 public final class ObserverReplicas extends ObserverList {
-    /** Only the full profile has a lag limit. */
-    final boolean boundsLag = false;
     final String promotion;
     /** Whether the list comes from this node's observer.ids file, so that other nodes may have a different one. */
     final boolean fromFile;

@@ -73,8 +73,7 @@ public final class ObserverRoles {
      */
     public List<Integer> observersAddedAtOnce() {
         boolean onlyAdds = removing.length == 0 && keepsFullReplica;
-        boolean wouldBlockWrites = topic.boundsLag && observers.length == 0;
-        if (!onlyAdds || wouldBlockWrites) return Collections.emptyList();
+        if (!onlyAdds) return Collections.emptyList();
 
         return Replicas.toList(Arrays.stream(adding).filter(topic::contains).toArray());
     }

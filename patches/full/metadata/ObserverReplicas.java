@@ -4,6 +4,8 @@ package org.apache.kafka.metadata.observer;
 import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.Replicas;
 
+import java.util.Collections;
+import java.util.List;
 import java.util.Set;
 
 /** The observer brokers of one topic: the configured ids and racks or, if neither is set, the observer.ids file. */
@@ -64,6 +66,11 @@ public final class ObserverReplicas extends ObserverList {
     boolean countsAsFullReplica(int brokerId) {
         boolean hasLostRack = !racks.isEmpty() && !config.brokers.containsKey(brokerId);
         return !hasLostRack && super.countsAsFullReplica(brokerId);
+    }
+
+    /** Like {@link ObserverRoles#observersAddedAtOnce}, unless the lag limit would block writes until they catch up. */
+    public List<Integer> addedAtOnce(ObserverRoles roles) {
+        return boundsLag && roles.observers.length == 0 ? Collections.emptyList() : roles.observersAddedAtOnce();
     }
 
     /** Whether an observer's rack also has a full replica of the partition, as in a stretched cluster. */

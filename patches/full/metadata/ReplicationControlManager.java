@@ -33,3 +33,9 @@ private List<List<Integer>> placeOn(List<UsableBroker> brokers, PlacementSpec sp
 }
 
 // endregion
+
+// region reassignment-add: with a lag limit, the first observers of a partition pass through the ISR
+ObserverRoles roles = new ObserverRoles(observers(topics.get(tp.topicId()).name),
+    reassignment.replicas(), reassignment.adding(), reassignment.removing());
+reassignment.adding().removeAll(roles.topic.addedAtOnce(roles));
+// endregion

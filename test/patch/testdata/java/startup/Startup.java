@@ -15,7 +15,7 @@ import org.apache.kafka.metadata.observer.ObserverReplicas;
 /** Starts as a node does, deletes the files that it is given, and prints whether the observer list contains broker 4. */
 public class Startup {
     public static void main(String[] args) throws Exception {
-        ObserverConfig.update(Map.of(), Map.of());
+        ObserverConfig.update(Map.of());
         for (String file : args) Files.delete(Paths.get(file));
         System.out.println(ObserverReplicas.ofCluster().contains(4));
     }

@@ -25,7 +25,6 @@ import org.apache.kafka.common.network.Selectable;
 import org.apache.kafka.common.requests.MetadataRequest;
 import org.apache.kafka.common.utils.LogContext;
 import org.apache.kafka.common.utils.MockTime;
-import org.apache.kafka.metadata.observer.ObserverConfig;
 
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -54,7 +53,7 @@ public class ControllerSwitchTest {
 
     @BeforeEach
     void createThread() throws Exception {
-        ObserverConfig.update(Map.of("observer.broker.ids", "4"), Map.of());
+        Defaults.apply(Map.of("observer.broker.ids", "4"), Map.of());
         var nodes = new ManualMetadataUpdater();
         var client = new NetworkClient(network(), nodes, "broker", 1, 50, 50, -1, -1, TIMEOUT_MS, TIMEOUT_MS, TIMEOUT_MS,
             time, false, new ApiVersions(), new LogContext(), MetadataRecoveryStrategy.NONE);
@@ -128,7 +127,7 @@ public class ControllerSwitchTest {
 
     @Test
     void withoutAListTheRequestWaitsForItsTimeout() {
-        ObserverConfig.update(Map.of(), Map.of());
+        Defaults.apply(Map.of(), Map.of());
         send();
         runUntil(TIMEOUT_MS);
         assertEquals(List.of("1"), recipients);

@@ -14,7 +14,6 @@ import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.metadata.Replicas;
-import org.apache.kafka.metadata.observer.ObserverConfig;
 
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -198,7 +197,7 @@ class ControllerTest {
     @Test
     void aStoredInvalidListKeepsTheOneThatTheNodeHasApplied() throws Exception {
         Controller c = Controller.with(1, 4);
-        ObserverConfig.update(Map.of(IDS, "4"), Map.of());
+        Defaults.apply(Map.of(IDS, "4"), Map.of());
         c.set(IDS, "1;2");
         c.create("foo", Errors.NONE, 4, 1);
         assertEquals(List.of(1), c.isr("foo", 0));
@@ -206,6 +205,6 @@ class ControllerTest {
 
     @AfterEach
     void forgetConfigs() {
-        ObserverConfig.update(Map.of(), Map.of());
+        Defaults.apply(Map.of(), Map.of());
     }
 }

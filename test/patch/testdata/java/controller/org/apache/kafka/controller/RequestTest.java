@@ -9,7 +9,6 @@ import java.util.Map;
 
 import org.apache.kafka.common.ElectionType;
 import org.apache.kafka.common.protocol.Errors;
-import org.apache.kafka.metadata.observer.ObserverConfig;
 
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -28,7 +27,7 @@ class RequestTest {
     /** Topic foo is led by 1, with all replicas in sync. Its replicas in rack a then become observers. */
     @BeforeEach
     void switchOver() throws Exception {
-        ObserverConfig.update(Map.of("observer.broker.ids", "3,4"), Map.of());
+        Defaults.apply(Map.of("observer.broker.ids", "3,4"), Map.of());
         c = Controller.inRacks("aabbc");
         c.create("foo", Errors.NONE, 1, 2, 3, 4);
         listRackA();
@@ -41,7 +40,7 @@ class RequestTest {
 
     @AfterEach
     void forgetConfigs() {
-        ObserverConfig.update(Map.of(), Map.of());
+        Defaults.apply(Map.of(), Map.of());
     }
 
     @Test

@@ -98,7 +98,7 @@ public final class ReleasedController {
         }
 
         public List<Integer> addedAtOnce(List<Integer> replicas, List<Integer> adding, List<Integer> removing) {
-            return new ObserverRoles(topic, replicas, adding, removing).observersAddedAtOnce();
+            return Profile.addedAtOnce(new ObserverRoles(topic, replicas, adding, removing));
         }
 
         private int firstFullReplica(List<Integer> replicas) {

@@ -29,7 +29,6 @@ import org.apache.kafka.image.MetadataImage;
 import org.apache.kafka.image.loader.LoaderManifest;
 import org.apache.kafka.image.loader.MetadataLoader;
 import org.apache.kafka.image.publisher.MetadataPublisher;
-import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.kafka.raft.Batch;
 import org.apache.kafka.raft.internals.MemoryBatchReader;
@@ -72,7 +71,7 @@ public class NodeTest {
 
     @Test
     public void theObserversAreKnownBeforeThePartitions() throws Exception {
-        ObserverConfig.update(Map.of(), Map.of());
+        Defaults.apply(Map.of(), Map.of());
         BlockingQueue<Boolean> known = new LinkedBlockingQueue<>();
         MetadataPublisher partitions = new MetadataPublisher() {
             @Override
@@ -102,7 +101,7 @@ public class NodeTest {
 
     @Test
     public void aBrokerThatStartsDoesNotForgetThem() {
-        ObserverConfig.update(Map.of("observer.broker.ids", "4"), Map.of());
+        Defaults.apply(Map.of("observer.broker.ids", "4"), Map.of());
         KafkaConfig config = new KafkaConfig(Map.of("process.roles", "broker,controller", "node.id", "1",
             "controller.quorum.bootstrap.servers", "localhost:9093", "controller.listener.names", "CONTROLLER",
             "listeners", "PLAINTEXT://localhost:9092,CONTROLLER://localhost:9093"));
@@ -146,8 +145,8 @@ public class NodeTest {
     public void anInvalidValueIsLoggedOnceWithoutSecrets() {
         try (LogCaptureAppender log = LogCaptureAppender.createAndRegister()) {
             Configurator.setLevel("kafka.observers", Level.ERROR);
-            ObserverConfig.update(Map.of("observer.broker.ids", "4;5"), Map.of());
-            ObserverConfig.update(Map.of("observer.broker.ids", "4;5", "observer.api.token", "hunter2"), Map.of());
+            Defaults.apply(Map.of("observer.broker.ids", "4;5"), Map.of());
+            Defaults.apply(Map.of("observer.broker.ids", "4;5", "observer.api.token", "hunter2"), Map.of());
             assertEquals(1, log.getMessages().stream().filter(message -> message.contains("4;5")).count());
             assertFalse(log.getMessages().toString().contains("hunter2"));
         }

@@ -59,7 +59,6 @@ import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderAndIsr;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.MetadataCache;
-import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.server.common.MetadataVersion;
 import org.apache.kafka.server.common.RequestLocal;
 import org.apache.kafka.server.common.StopPartition;
@@ -106,7 +105,7 @@ abstract class PartitionFixture extends AbstractPartitionTest {
     }
 
     void configure(Map<String, String> configs) {
-        ObserverConfig.update(configs, active(LEADER, 102, 103, 104, 105));
+        Defaults.apply(configs, active(LEADER, 102, 103, 104, 105));
     }
 
     /** Registers brokers without a rack, and unfences them. */

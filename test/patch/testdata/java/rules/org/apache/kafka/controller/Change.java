@@ -17,7 +17,6 @@ import org.apache.kafka.metadata.LeaderConstants;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.PartitionRegistration;
 import org.apache.kafka.metadata.Replicas;
-import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.kafka.server.common.MetadataVersion;
 
@@ -82,9 +81,9 @@ record Change(
     /** Returns the observers of a topic while observer.broker.ids lists these brokers. */
     static ObserverReplicas observers(List<Integer> brokers) {
         String ids = brokers.stream().map(String::valueOf).collect(Collectors.joining(","));
-        ObserverConfig.update(Map.of("observer.broker.ids", ids), Map.of());
+        Defaults.apply(Map.of("observer.broker.ids", ids), Map.of());
         ObserverReplicas observers = ObserverReplicas.of("foo");
-        ObserverConfig.update(Map.of(), Map.of());
+        Defaults.apply(Map.of(), Map.of());
         return observers;
     }
 

@@ -53,7 +53,6 @@ import org.apache.kafka.common.metrics.Metrics;
 import org.apache.kafka.common.protocol.Errors;
 import org.apache.kafka.common.requests.AlterConfigsRequest;
 import org.apache.kafka.common.utils.Time;
-import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.metadata.observer.ObserverReplicas;
 import org.apache.zookeeper.KeeperException.Code;
 import org.apache.zookeeper.data.Stat;
@@ -115,7 +114,7 @@ public class ZooKeeperTest {
 
     @BeforeEach
     void activateController() {
-        ObserverConfig.update(Map.of("observer.broker.ids", "4"), null);
+        Defaults.apply(Map.of("observer.broker.ids", "4"), null);
         config.dynamicConfig().initialize(Option.empty(), Option.empty());
         controller.activeControllerId_$eq(1);
         Map<Broker, Object> epochs = new HashMap<>();

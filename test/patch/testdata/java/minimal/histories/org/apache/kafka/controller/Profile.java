@@ -4,11 +4,13 @@
  */
 package org.apache.kafka.controller;
 
+import java.util.List;
 import java.util.Map;
 
 import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.observer.ObserverConfig;
 import org.apache.kafka.metadata.observer.ObserverReplicas;
+import org.apache.kafka.metadata.observer.ObserverRoles;
 
 /** Reads the cluster defaults as the controller of the minimal profile does. */
 final class Profile {
@@ -18,5 +20,9 @@ final class Profile {
 
     static ObserverReplicas resolve(ObserverConfig config, String topic) {
         return new ObserverReplicas(config);
+    }
+
+    static List<Integer> addedAtOnce(ObserverRoles roles) {
+        return roles.observersAddedAtOnce();
     }
 }

@@ -21,6 +21,7 @@ import java.util.stream.Stream;
 import org.apache.kafka.common.config.ConfigException;
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.metadata.RegisterBrokerRecord;
+import org.apache.kafka.controller.Defaults;
 import org.apache.kafka.metadata.BrokerRegistration;
 
 import com.fasterxml.jackson.databind.ObjectMapper;
@@ -53,7 +54,7 @@ class ConfigTest {
     }
 
     private static void configure(Map<String, String> configs) {
-        ObserverConfig.update(configs, Map.of());
+        Defaults.apply(configs, Map.of());
     }
 
     static boolean isValid(String key, String value, boolean kraft) {
@@ -91,7 +92,7 @@ class ConfigTest {
         Map<Integer, BrokerRegistration> brokers = new HashMap<>();
         c.racks().forEach((id, rack) ->
             brokers.put(id, BrokerRegistration.fromRecord(new RegisterBrokerRecord().setBrokerId(id).setRack(rack))));
-        ObserverConfig.update(c.configs(), c.zookeeper() ? null : brokers);
+        Defaults.apply(c.configs(), c.zookeeper() ? null : brokers);
         ObserverReplicas got = ObserverReplicas.of(c.topic());
         assertEquals(c.observers(), brokers.keySet().stream().filter(got::contains).sorted().toList());
         assertEquals(c.promotion(), got.promotion);
