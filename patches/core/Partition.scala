@@ -131,25 +131,33 @@ def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWa
 
 // endregion
 
-// region tombstones: an observer copies a compacted log again if deleted keys could otherwise return
+// region tombstones: a replica copies a compacted log again if it may have missed records that have expired
 private val observerTombstones = new ObserverTombstones
 
-def tracksTombstones: Boolean = log.exists(_.config.compact) && isObserver(localBrokerId)
+def tracksTombstones: Boolean = log.exists(_.config.compact) && hasObserverList
 
 def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long, ageMs: Long): Boolean = {
   val log = localLogOrException
   val mayHaveMissed = tracksTombstones && observerTombstones.mayHaveMissed(
     log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds(), ageMs)
-  if (mayHaveMissed) {
-    warn("This observer was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
+  // A full replica catches up as in Kafka, unless it could miss a commit marker, and take a later abort marker for it.
+  val startsOver = mayHaveMissed && (isObserver(localBrokerId) || log.producerStateManager.firstUndecidedOffset.isPresent)
+  if (startsOver) {
+    warn("This replica was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
     startOver(fetchOffset, ObserverOldCopy.Check.UNDELETED_KEYS)
     observerTombstones.onEmptied(log.dir)
   }
-  mayHaveMissed
+  startsOver
 }
 
 def renewCaughtUp(answeredMs: Long, hasNoLag: Boolean): Unit =
   log.foreach(log => observerTombstones.renew(log.dir, log.config.deleteRetentionMs, answeredMs, hasNoLag))
+
+/** A clean election chooses a member of the ISR, so no other broker has led while they all fetched from this one. */
+def renewAsLeader(): Unit = leaderLogIfLocal.foreach { log =>
+  val followers = remoteReplicas.filter(replica => partitionState.isr.contains(replica.brokerId))
+  observerTombstones.onLeading(log.dir, followers.foldLeft(time.milliseconds())(_ min _.stateSnapshot.lastFetchTimeMs))
+}
 
 // endregion
 

@@ -7,16 +7,17 @@
 onlinePartition(topicPartition).foreach(_.maybeDemoteObservers(handOver = true))
 // endregion
 
-// region tombstones/declare: an observer of an idle partition is caught up for as long as its leader answers
-private def renewCaughtUpObservers(): Unit = onlinePartitionsIterator.filter(_.tracksTombstones).foreach { partition =>
+// region tombstones/declare: a replica of an idle partition is caught up for as long as its leader answers
+private def renewCaughtUp(): Unit = onlinePartitionsIterator.filter(_.tracksTombstones).foreach { partition =>
   val tp = partition.topicPartition
+  partition.renewAsLeader()
   replicaFetcherManager.getFetcher(tp).foreach(_.withLastAnswer(tp)(partition.renewCaughtUp))
 }
 
 // endregion
 
 // region tombstones: this has a task of its own, because it waits for the fetchers' locks
-scheduler.schedule("observer-caught-up", () => renewCaughtUpObservers(), 2000L, 2000L)
+scheduler.schedule("observer-caught-up", () => renewCaughtUp(), 2000L, 2000L)
 // endregion
 
 // region start-over: deleting an old copy can take long, so the fetchers leave it to this task

@@ -7,12 +7,12 @@ import org.apache.kafka.common.record.internal.RecordBatch;
 import java.io.File;
 
 /**
- * Notices that an observer may have missed tombstones of a compacted partition:
+ * Notices that a replica may have missed tombstones of a compacted partition:
  *
  * <ol>
- * <li>The observer has the value of a key, and then stops fetching.
+ * <li>The replica has the value of a key, and then stops fetching.
  * <li>The key is deleted. After delete.retention.ms, the leader's cleaner removes the tombstone.
- * <li>The observer returns, and keeps the value for good. The key reappears if it becomes the leader.
+ * <li>The replica returns, and keeps the value for good. The key reappears if it becomes the leader.
  * </ol>
  *
  * <p>That takes both an absence of delete.retention.ms and a gap in the fetched offsets. The cleaner makes gaps only
@@ -66,6 +66,10 @@ public final class ObserverTombstones {
     public synchronized void renew(File dir, long retentionMs, long answeredMs, boolean hasNoLag) {
         if (caughtUpMs.get(dir) < 0) renewFirstCopy(dir, retentionMs, answeredMs);
         else if (isCaughtUp && hasNoLag && answeredMs > caughtUpMs.get(dir)) caughtUpMs.set(dir, answeredMs);
+    }
+
+    public synchronized void onLeading(File dir, long timeMs) {
+        if (timeMs > Math.max(caughtUpMs.get(dir), 0)) caughtUpMs.set(dir, timeMs);
     }
 
     private void renewFirstCopy(File dir, long retentionMs, long timeMs) {

@@ -105,8 +105,8 @@ var mutants = map[build][]mutant{
 		{
 			hook: "tombstones",
 			test: "TombstonesTest#aFullReplicaBehavesAsInKafka",
-			from: "log.exists(_.config.compact) && isObserver(localBrokerId)",
-			to:   "log.exists(_.config.compact)",
+			from: "(isObserver(localBrokerId) ||",
+			to:   "(true ||",
 		},
 		{
 			hook: "start-over",

@@ -55,7 +55,7 @@ type BrokerState struct {
 	Unfinished map[PartitionID]int64
 	// OldCopy holds the directory with the segments of a log that has started over, if its leader may lack their records.
 	OldCopy map[PartitionID]string
-	// OldKeys holds the directory with keys that an observer had before a long absence, and that its leader lacks.
+	// OldKeys holds the directory with keys that a replica had before a long absence, and that its leader lacks.
 	OldKeys map[PartitionID]string
 	// Cordoned reports that all log directories are cordoned, so that the broker gets no new replicas (KIP-1066).
 	Cordoned bool

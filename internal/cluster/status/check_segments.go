@@ -48,7 +48,7 @@ func checkOldCopyKept(f *Facts) *Finding {
 		Advise(advice.HelpRunbook, advice.Targets{}, advice.Forecast{Effect: advice.ComparesOldCopy})
 }
 
-// checkOldKeysKept finds the keys that have disappeared from a compacted log while an observer was away.
+// checkOldKeysKept finds the keys that have disappeared from a compacted log while a replica was away.
 func checkOldKeysKept(f *Facts) *Finding {
 	finding, copies := findOldCopies(f, func(id int32) map[kafka.PartitionID]string {
 		return f.Snapshot.States[id].OldKeys
@@ -57,7 +57,7 @@ func checkOldKeysKept(f *Facts) *Finding {
 		return nil
 	}
 	finding.Summary = Subject("broker", finding.Nodes, "keeps", "keep") + " keys that were deleted or lost"
-	return finding.Explain("Keys have disappeared from %s while an observer was away for longer than "+
+	return finding.Explain("Keys have disappeared from %s while a replica was away for longer than "+
 		"delete.retention.ms. Either applications have deleted them, or a leader has lost them. They are in %s.",
 		textutil.JoinFirst(finding.Partitions), copies).
 		Advise(advice.HelpRunbook, advice.Targets{}, advice.Forecast{Effect: advice.ComparesOldCopy})

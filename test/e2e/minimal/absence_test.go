@@ -18,7 +18,7 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// recopyMessage is part of the warning that an observer logs when it empties a log to copy it again.
+// recopyMessage is part of the warning that a replica logs when it empties a log to copy it again.
 const recopyMessage = "may have missed tombstones"
 
 // Values of delete.retention.ms. Every restart takes longer than the first, and less than the second.

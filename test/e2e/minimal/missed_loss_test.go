@@ -26,6 +26,7 @@ func TestAReplicaMissesALoss(t *testing.T) {
 		spec.Properties["transaction.state.log.min.isr"] = "1"
 		c := newGuardedCluster(framework.StartMinimal(t, spec))
 		c.subtest("AnAbortIsNotMissed", returnAfterAnAbort)
+		c.subtest("ACommitIsNotMissed", returnAfterACommit)
 		c.subtest("EmptySegmentsDoNotHideTheLoss", returnToEmptySegments)
 		c.subtest("CompactionDoesNotHideTheFork", returnToAHiddenFork)
 		c.subtest("AnUnfinishedCopyStartsOver", returnWithAnUnfinishedCopy)
@@ -68,6 +69,43 @@ func returnAfterAnAbort(c guardedCluster) {
 		})
 		assert.Contains(c, c.log(c, broker, topic), int64(0), "broker %d has the committed value", broker)
 	}
+	c.Delete(topic)
+}
+
+// returnAfterACommit stops a full replica while a transaction deletes a key. It returns when the tombstone and the
+// commit marker have expired, so that the next marker of that producer is an abort.
+func returnAfterACommit(c guardedCluster) {
+	const topic = "committed-while-away"
+	c.Create(topic, []int32{1, 2, 4}, eagerCompaction(tombstonesLast(shortRetention))...)
+	plain := c.Client(kgo.DisableIdempotentWrite())
+	producer := c.Client(kgo.TransactionalID(topic), kgo.TransactionTimeout(10*time.Minute))
+	remove := func(client *kgo.Client, key string) {
+		require.NoError(c, client.ProduceSync(c.Context(), &kgo.Record{Topic: topic, Key: []byte(key)}).FirstErr())
+	}
+	require.NoError(c, c.Produce(plain, topic, "key", 1))
+	require.NoError(c, producer.BeginTransaction())
+	remove(producer, "key")
+	c.AwaitCommitted(2, topic, 2)
+	c.Stop(2)
+
+	require.NoError(c, producer.EndTransaction(c.Context(), kgo.TryCommit))
+	require.NoError(c, producer.BeginTransaction())
+	require.NoError(c, c.Produce(producer, topic, "aborted", 1))
+	require.NoError(c, producer.EndTransaction(c.Context(), kgo.TryAbort))
+	for range 3 { // the marker expires only after the transaction's tombstone has
+		remove(plain, "deleted")
+		c.Await("the tombstone has expired", func(t *assert.CollectT) {
+			require.NoError(t, c.Produce(plain, topic, "filler", segmentFiller))
+			require.Empty(t, c.keys(t, 1, topic, "deleted"))
+		})
+	}
+
+	c.Restart(2)
+	c.AwaitISR(topic, 1, 2)
+	c.Await("the deleted key has not returned", func(t *assert.CollectT) {
+		require.NoError(t, c.Produce(plain, topic, "filler", segmentFiller))
+		require.Empty(t, c.keys(t, 2, topic, "key"))
+	})
 	c.Delete(topic)
 }
 

@@ -17,6 +17,7 @@ import org.apache.kafka.common.record.ControlRecordType;
 import org.apache.kafka.common.record.EndTransactionMarker;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.SimpleRecord;
+import org.apache.kafka.common.requests.LeaderAndIsrRequest;
 import org.apache.kafka.storage.internals.log.Cleaner;
 import org.apache.kafka.storage.internals.log.LocalLog;
 import org.apache.kafka.storage.internals.log.LogToClean;
@@ -26,6 +27,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+
+import scala.Option;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -278,5 +281,30 @@ public class TombstonesTest extends PartitionFixture {
         configure(Map.of("observer.broker.ids", "103"));
         receive(RETENTION_MS + 1, 20, 100);
         assertEquals(21, logEnd());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"103, 61, 0", "103, 30, 21", ", 61, 21"})
+    public void aFullReplicaStartsOverIfItMayHaveMissedACommit(String list, long absentSeconds, long end) {
+        configure(list == null ? Map.of() : Map.of("observer.broker.ids", list));
+        append(4, MemoryRecords.withTransactionalRecords(11, Compression.NONE, 7, (short) 0, 0, 3, RECORD), 12);
+        receive(absentSeconds * 1000, 20, 100);
+        assertEquals(end, logEnd());
+    }
+
+    /** A leader whose ISR has stopped fetching may have been replaced. */
+    @ParameterizedTest
+    @CsvSource({"true, 21", "false, 0"})
+    public void aLeaderIsCaughtUpWhileItsIsrFetches(boolean isFetching, long end) {
+        receive(0, 11, 12);
+        partition().makeLeader(new LeaderAndIsrRequest.PartitionState().setLeader(LEADER).setLeaderEpoch(5).setPartitionEpoch(99)
+            .setIsr(List.of(LEADER, 102)).setReplicas(List.of(LEADER, 102)), offsetCheckpoints(), topicId(), Option.empty());
+        time().sleep(2 * RETENTION_MS);
+        if (isFetching) fetch(102, 12, 0);
+        partition().renewAsLeader();
+
+        restart(6);
+        receiveInEpoch(6, 20, 100);
+        assertEquals(end, logEnd());
     }
 }
