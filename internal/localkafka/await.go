@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/upstream/versions"
+	"observer-patch/internal/cluster/kafka"
 )
 
 // pollInterval is how often Await evaluates its condition.
@@ -29,8 +29,6 @@ func (c *Cluster) Await(
 	ctx context.Context, timeout time.Duration, what string, cond func(context.Context) error,
 ) error {
 	deadline := time.Now().Add(timeout)
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	for {
 		err := cond(ctx)
 		if err == nil {
@@ -45,10 +43,7 @@ func (c *Cluster) Await(
 		if time.Now().After(deadline) {
 			return fmt.Errorf("waiting %v until %s: %w; last: %w", timeout, what, ErrTimeout, err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-		}
+		kafka.Pause(ctx, pollInterval)
 	}
 }
 
@@ -91,30 +86,11 @@ func (c *Cluster) knownBrokers(ctx context.Context, broker int32) ([]int32, erro
 	return out, nil
 }
 
-// ActiveController returns the ID of the KRaft quorum leader or the ZooKeeper-mode controller, or -1 if there is
-// none.
-func (c *Cluster) ActiveController(ctx context.Context) (int32, error) {
-	if c.Spec.Mode == versions.ZK {
-		req := kmsg.NewPtrMetadataRequest()
-		req.Topics = []kmsg.MetadataRequestTopic{}
-		resp, _, err := c.RequestAny(ctx, req)
-		if err != nil {
-			return -1, err
-		}
-		return resp.(*kmsg.MetadataResponse).ControllerID, nil
-	}
-	quorum, err := c.DescribeQuorum(ctx)
-	if err != nil {
-		return -1, err
-	}
-	return quorum.Leader, nil
-}
-
 // Restart starts a stopped node on its existing data and waits until it is ready. In ZooKeeper mode it first waits
 // for the old session to expire, because a stale registration prevents startup.
 func (c *Cluster) Restart(ctx context.Context, id int32) error {
 	n := c.byID[id]
-	if c.Spec.Mode == versions.ZK && n.phase != Migrated && len(c.LiveBrokers()) > 0 {
+	if c.properties(n)["zookeeper.connect"] != "" && len(c.LiveBrokers()) > 0 {
 		if err := c.awaitDeregistration(ctx, id); err != nil {
 			return err
 		}

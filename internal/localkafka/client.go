@@ -2,7 +2,6 @@ package localkafka
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -13,52 +12,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/sasl/plain"
 )
 
 // requestTimeout bounds a single request, so that an unresponsive broker fails fast.
 const requestTimeout = 2 * time.Second
 
-// diagnostic sets the client ID that a patched broker continues to serve while it is cut off from the controller and
+// DiagnosticID is the client ID that a patched broker continues to serve while it is cut off from the controller and
 // rejects other clients; see ObserverIsolation.java.
-var diagnostic = kgo.ClientID("observer-patch")
+const DiagnosticID = "observer-patch"
 
 // RequestBroker sends req to the given broker, without retries. The caller must check the response's error codes.
 func (c *Cluster) RequestBroker(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
-	return c.requestBroker(ctx, c.clients, requestTimeout, broker, req)
-}
-
-// patientTimeout is longer than the stalls that occur on a busy machine.
-const patientTimeout = time.Minute
-
-// RequestPatiently is like [Cluster.RequestBroker], but with a long timeout. Use it for a request that must not be
-// retried. It opens a separate connection, so that the timeout of another request cannot close it.
-func (c *Cluster) RequestPatiently(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error) {
-	cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.byID[broker].Addr()), kgo.RequestRetries(0),
-		kgo.RequestTimeoutOverhead(patientTimeout), kgo.DisableClientMetrics(), diagnostic)...)
-	if err != nil {
-		return nil, fmt.Errorf("client of broker %d: %w", broker, err)
-	}
-	defer cl.Close()
-	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
-	if err != nil {
-		return nil, fmt.Errorf("broker %d: %w", broker, err)
-	}
-	return resp, nil
-}
-
-// forwardTimeout limits requests that brokers forward to the controller. Such a request hangs if the controller quorum
-// is lost, so these requests use separate connections, where they cannot block other requests.
-const forwardTimeout = time.Second
-
-func (c *Cluster) requestBroker(
-	ctx context.Context, clients map[int32]*kgo.Client, timeout time.Duration, broker int32, req kmsg.Request,
-) (kmsg.Response, error) {
-	cl, err := c.client(clients, broker)
+	cl, err := c.client(broker)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	resp, err := cl.SeedBrokers()[0].Request(ctx, req)
 	if err != nil {
@@ -67,46 +36,24 @@ func (c *Cluster) requestBroker(
 	return resp, nil
 }
 
-// RequestAny tries the live brokers in turn, and returns the first response and the ID of its broker.
-func (c *Cluster) RequestAny(ctx context.Context, req kmsg.Request) (kmsg.Response, int32, error) {
-	return c.requestAny(ctx, c.clients, requestTimeout, req)
-}
-
-func (c *Cluster) requestAny(
-	ctx context.Context, clients map[int32]*kgo.Client, timeout time.Duration, req kmsg.Request,
-) (kmsg.Response, int32, error) {
-	errs := []error{errors.New("no broker responded")}
-	for _, id := range c.LiveBrokers() {
-		resp, err := c.requestBroker(ctx, clients, timeout, id, req)
-		if err == nil {
-			return resp, id, nil
-		}
-		errs = append(errs, err)
-	}
-	return nil, 0, errors.Join(errs...)
-}
-
-func (c *Cluster) client(clients map[int32]*kgo.Client, broker int32) (*kgo.Client, error) {
+func (c *Cluster) client(broker int32) (*kgo.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if cl, ok := clients[broker]; ok {
+	if cl, ok := c.clients[broker]; ok {
 		return cl, nil
 	}
-	cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.byID[broker].Addr()), kgo.RequestRetries(0),
-		kgo.DialTimeout(requestTimeout), diagnostic)...)
+	cl, err := c.NewClient(kgo.SeedBrokers(c.byID[broker].Addr()), kgo.RequestRetries(0),
+		kgo.DialTimeout(requestTimeout), kgo.ClientID(DiagnosticID))
 	if err != nil {
 		return nil, fmt.Errorf("client of broker %d: %w", broker, err)
 	}
-	clients[broker] = cl
+	c.clients[broker] = cl
 	return cl, nil
 }
 
-// AuthOpts returns the client options that authenticate as the superuser, or nil if SASL is disabled.
-func (c *Cluster) AuthOpts() []kgo.Opt {
-	if len(c.Spec.Users) == 0 {
-		return nil
-	}
-	return []kgo.Opt{kgo.SASL(plain.Auth{User: Admin, Pass: c.Spec.Users[Admin]}.AsMechanism())}
+// NewClient returns a client with [Spec.ClientOpts] and the given options. The caller must close it.
+func (c *Cluster) NewClient(opts ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(slices.Concat(c.Spec.ClientOpts, opts)...)
 }
 
 // Admin returns a shared admin client, which is closed with the cluster. It avoids brokers that are paused or
@@ -115,8 +62,8 @@ func (c *Cluster) Admin() (*kadm.Client, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.admin == nil {
-		cl, err := kgo.NewClient(append(c.AuthOpts(), kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.dialAdmin),
-			kgo.RetryTimeout(20*time.Second), kgo.MetadataMinAge(100*time.Millisecond))...)
+		cl, err := c.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.dialAdmin),
+			kgo.RetryTimeout(20*time.Second), kgo.MetadataMinAge(100*time.Millisecond))
 		if err != nil {
 			return nil, fmt.Errorf("admin client: %w", err)
 		}

@@ -21,7 +21,7 @@ func fakeCluster(t *testing.T, options ...kfake.Opt) (*Cluster, *kfake.Cluster) 
 	c := &Cluster{byID: map[int32]*Node{}, clients: map[int32]*kgo.Client{}}
 	for id, addr := range fake.ListenAddrs() {
 		port := int(netip.MustParseAddrPort(addr).Port())
-		n := &Node{ID: int32(id), role: roleBroker, host: "127.0.0.1", Port: port, cmd: new(exec.Cmd)}
+		n := &Node{ID: int32(id), role: roleBroker, Host: "127.0.0.1", Port: port, cmd: new(exec.Cmd)}
 		c.Nodes = append(c.Nodes, n)
 		c.byID[n.ID] = n
 	}

@@ -19,7 +19,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 		return map[string]string{
 			"dataDir":            n.DataDir(),
 			"clientPort":         fmt.Sprint(n.Port),
-			"clientPortAddress":  n.host,
+			"clientPortAddress":  n.Host,
 			"maxClientCnxns":     "0",
 			"admin.enableServer": "false",
 		}
@@ -30,15 +30,15 @@ func (c *Cluster) properties(n *Node) map[string]string {
 		maps.Copy(p, footprintProperties(c.Spec.Brokers))
 	}
 	p["log.dirs"] = strings.Join(n.LogDirs(), ",")
-	if n.logDirs > 0 {
+	if len(n.Disks) > 0 {
 		p["metadata.log.dir"] = n.DataDir()
 	}
-	client := strings.Join(append([]string{"PLAINTEXT://" + n.Addr()}, c.Spec.Listeners...), ",")
+	client := "PLAINTEXT://" + n.Addr()
 	if n.IsBroker() {
 		p["broker.rack"] = cmp.Or(c.Spec.Racks[n.ID], Rack(n.ID))
 	}
 	switch {
-	case c.Spec.Mode == versions.ZK && n.IsBroker() && n.phase != Migrated:
+	case c.Spec.Mode == versions.ZK && n.IsBroker():
 		p["broker.id"] = fmt.Sprint(n.ID)
 		p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
 		// The connection timeout defaults to the session timeout, which is too short while JVMs start on a busy machine.
@@ -47,7 +47,7 @@ func (c *Cluster) properties(n *Node) map[string]string {
 	default:
 		p["node.id"] = fmt.Sprint(n.ID)
 		p["process.roles"] = string(n.role)
-		maps.Copy(p, c.quorumProperties(n))
+		maps.Copy(p, c.QuorumProperties())
 		switch n.role {
 		case roleController:
 			p["listeners"] = "CONTROLLER://" + n.Addr()
@@ -58,40 +58,10 @@ func (c *Cluster) properties(n *Node) map[string]string {
 			p["listeners"] = client
 		}
 	}
-	if n.phase == Migrating {
-		maps.Copy(p, c.migrationProperties(n))
-	}
-	maps.Copy(p, c.securityProperties(n))
 	maps.Copy(p, c.Spec.Properties)
-	maps.Copy(p, c.Spec.NodeProperties[n.ID])
-	return p
-}
-
-// securityProperties enables SASL/PLAIN and ACLs if the spec has users. Controller listeners stay unauthenticated.
-func (c *Cluster) securityProperties(n *Node) map[string]string {
-	if len(c.Spec.Users) == 0 {
-		return nil
+	if n.Adjust != nil {
+		n.Adjust(p)
 	}
-	p := map[string]string{
-		"listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:SASL_PLAINTEXT",
-		"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
-		"super.users":                    "User:" + Admin + ";User:ANONYMOUS",
-	}
-	if c.Spec.Mode == versions.ZK {
-		p["authorizer.class.name"] = "kafka.security.authorizer.AclAuthorizer"
-	}
-	if !n.IsBroker() {
-		return p
-	}
-	p["inter.broker.listener.name"] = "PLAINTEXT"
-	p["sasl.enabled.mechanisms"] = "PLAIN"
-	p["sasl.mechanism.inter.broker.protocol"] = "PLAIN"
-	login := fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q",
-		Admin, c.Spec.Users[Admin])
-	for _, user := range slices.Sorted(maps.Keys(c.Spec.Users)) {
-		login += fmt.Sprintf(" user_%s=%q", user, c.Spec.Users[user])
-	}
-	p["listener.name.plaintext.plain.sasl.jaas.config"] = login + ";"
 	return p
 }
 
@@ -124,8 +94,8 @@ func escape(value string) string {
 	return b.String()
 }
 
-// writeFiles creates the node's directory with its server and logging configuration.
-func (c *Cluster) writeFiles(n *Node) error {
+// WriteConfig creates the node's directory with its server and logging configuration.
+func (c *Cluster) WriteConfig(n *Node) error {
 	if err := os.MkdirAll(n.DataDir(), 0o755); err != nil {
 		return fmt.Errorf("directory of node %d: %w", n.ID, err)
 	}

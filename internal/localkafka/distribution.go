@@ -121,8 +121,3 @@ func overlay(stock []string, bundle string) ([]string, error) {
 	}
 	return patched, nil
 }
-
-// PatchedJars returns the paths of the bundle's jars.
-func (d Distribution) PatchedJars() []string {
-	return slices.DeleteFunc(slices.Clone(d.Patched), func(path string) bool { return slices.Contains(d.Stock, path) })
-}

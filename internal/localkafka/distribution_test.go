@@ -19,7 +19,6 @@ func TestOverlay(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, filepath.IsAbs(patched[1]), "every node has a working directory of its own: %s", patched[1])
 	require.Equal(t, []string{stock[0], patched[1], stock[2]}, patched)
-	require.Equal(t, patched[1:2], Distribution{Stock: stock, Patched: patched}.PatchedJars())
 
 	_, err = overlay(stock[:1], "dist")
 	require.ErrorContains(t, err, "replaces 0 of the published jars",

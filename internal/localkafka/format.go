@@ -1,7 +1,7 @@
 package localkafka
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/base64"
@@ -12,79 +12,47 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"observer-patch/internal/upstream/versions"
 )
 
-// format formats all KRaft nodes.
-func (c *Cluster) format(ctx context.Context) error {
-	c.ID = uuid()
-	if c.Spec.DynamicQuorum {
-		return c.formatDynamicQuorum(ctx)
-	}
-	// To save JVM launches, run Kafka's StorageTool only for the first node. Every other node gets a copy of the resulting
-	// files, with its own IDs.
-	first := c.kafkaNodes()[0]
-	if err := c.Format(ctx, first.ID); err != nil {
-		return err
-	}
-	formatted, err := readStorage(first.DataDir())
-	if errors.Is(err, fs.ErrNotExist) { // from Kafka 4.4, the files depend on the node's role
-		return c.formatEach(ctx, c.kafkaNodes()[1:])
-	}
-	if err != nil {
-		return err
-	}
-	for _, n := range c.kafkaNodes()[1:] {
-		own := formatted
-		own.meta = nodeID.ReplaceAll(formatted.meta, fmt.Appendf(nil, "node.id=%d", n.ID))
-		if bytes.Equal(own.meta, formatted.meta) {
-			return fmt.Errorf("formatted storage: no node.id in meta.properties of node %d:\n%s", first.ID, formatted.meta)
-		}
-		if err := own.write(append(n.LogDirs(), n.DataDir())); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (c *Cluster) formatEach(ctx context.Context, nodes []*Node) error {
-	for _, n := range nodes {
-		if err := c.Format(ctx, n.ID); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// formatDynamicQuorum runs StorageTool for every node, because it writes the voters into each controller's snapshot.
-func (c *Cluster) formatDynamicQuorum(ctx context.Context) error {
-	var voters []string
-	for _, id := range c.ControllerIDs() {
-		voters = append(voters, fmt.Sprintf("%d@%s:%s", id, c.byID[id].QuorumAddr(), uuid()))
-	}
+// FormatAll writes the configuration of all nodes. With KRaft, it also formats them; see [Cluster.Format].
+func (c *Cluster) FormatAll(ctx context.Context, args ...string) error {
 	for _, n := range c.Nodes {
-		var args []string
-		if n.IsController() {
-			args = []string{"--initial-controllers", strings.Join(voters, ",")}
+		if err := c.WriteConfig(n); err != nil {
+			return err
 		}
-		if err := c.Format(ctx, n.ID, args...); err != nil {
+	}
+	if c.Spec.Mode == versions.ZK {
+		return nil
+	}
+
+	// To save JVM launches, run Kafka's StorageTool only for the first node, which is a controller. Every other node gets
+	// a copy of the resulting files. From Kafka 4.4, there are none to copy, because they depend on the node's role.
+	c.ID = NewUUID()
+	for _, n := range c.Nodes {
+		formatted, err := ReadStorage(c.Nodes[0])
+		if errors.Is(err, fs.ErrNotExist) {
+			err = c.Format(ctx, n.ID, args...)
+		} else if err == nil {
+			err = formatted.Write(n.ID, append(n.LogDirs(), n.DataDir()))
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// Format runs 'kafka-storage.sh format' for a node, with the cluster's ID, Spec.FormatArgs and args.
+// Format runs 'kafka-storage.sh format' for a node, with the cluster's ID and args.
 func (c *Cluster) Format(ctx context.Context, id int32, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.Patience())
 	defer cancel()
 	n := c.byID[id]
 	format := []string{"format", "--cluster-id=" + c.ID, "--config", n.ConfigPath()}
-	out, err := n.RunTool(ctx, StorageClass, slices.Concat(format, c.Spec.FormatArgs, args)...)
+	out, err := n.RunTool(ctx, StorageClass, append(format, args...)...)
 	if err == nil {
 		return nil
 	}
@@ -99,7 +67,7 @@ func (c *Cluster) Format(ctx context.Context, id int32, args ...string) error {
 // RunTool runs the main class behind one of Kafka's scripts on the node's class path, and returns its combined
 // output. The error includes that output.
 func (n *Node) RunTool(ctx context.Context, class string, args ...string) (string, error) {
-	line := n.commandLine(append(JVMFlags(n.archiveFlags()), "-Xmx128m"), class, args...)
+	line := n.commandLine(append(JVMFlags(n.ToolFlags), "-Xmx128m"), class, args...)
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.WaitDelay = time.Second // after a cancellation, a script's child may still hold the pipe
 	out, err := cmd.CombinedOutput()
@@ -109,29 +77,22 @@ func (n *Node) RunTool(ctx context.Context, class string, args ...string) (strin
 	return string(out), nil
 }
 
-// storage is the content of a freshly formatted directory of a static quorum.
-type storage struct {
-	meta      []byte
-	bootstrap []byte
+// Storage is the content of a freshly formatted directory of a static quorum.
+type Storage struct{ meta, bootstrap []byte }
+
+// ReadStorage reads the files with which a node was formatted.
+func ReadStorage(n *Node) (Storage, error) {
+	meta, metaErr := os.ReadFile(filepath.Join(n.DataDir(), "meta.properties"))
+	bootstrap, bootstrapErr := os.ReadFile(filepath.Join(n.DataDir(), "bootstrap.checkpoint"))
+	return Storage{meta, bootstrap}, cmp.Or(metaErr, bootstrapErr)
 }
 
-func readStorage(dir string) (storage, error) {
-	meta, err := os.ReadFile(filepath.Join(dir, "meta.properties"))
-	if err != nil {
-		return storage{}, fmt.Errorf("formatted storage: %w", err)
-	}
-	bootstrap, err := os.ReadFile(filepath.Join(dir, "bootstrap.checkpoint"))
-	if err != nil {
-		return storage{}, fmt.Errorf("formatted storage: %w", err)
-	}
-	return storage{meta: meta, bootstrap: bootstrap}, nil
-}
-
-// write formats each directory, with a fresh directory ID.
-func (s storage) write(dirs []string) error {
+// Write formats each directory for a node, with a fresh directory ID.
+func (s Storage) Write(node int32, dirs []string) error {
 	var errs []error
 	for _, dir := range dirs {
-		meta := directoryID.ReplaceAll(s.meta, []byte("directory.id="+uuid()))
+		meta := nodeID.ReplaceAll(s.meta, fmt.Appendf(nil, "node.id=%d", node))
+		meta = directoryID.ReplaceAll(meta, []byte("directory.id="+NewUUID()))
 		errs = append(errs,
 			os.MkdirAll(dir, 0o755),
 			os.WriteFile(filepath.Join(dir, "meta.properties"), meta, 0o644),
@@ -141,34 +102,13 @@ func (s storage) write(dirs []string) error {
 	return errors.Join(errs...)
 }
 
-// ReplaceDisk wipes and reformats a broker's log directories. It fails if the broker is running.
-func (c *Cluster) ReplaceDisk(id int32) error {
-	n := c.byID[id]
-	if n.Running() {
-		return fmt.Errorf("replace the disk of node %d: it is running", id)
-	}
-	formatted, err := readStorage(n.DataDir())
-	if err != nil && c.Spec.Mode == versions.KRaft {
-		return fmt.Errorf("replace the disk of node %d: %w", id, err)
-	}
-	for _, dir := range n.LogDirs() {
-		if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o755)); err != nil {
-			return fmt.Errorf("replace the disk of node %d: %w", id, err)
-		}
-	}
-	if c.Spec.Mode == versions.ZK {
-		return nil // ZooKeeper brokers format on startup
-	}
-	return formatted.write(n.LogDirs())
-}
-
 var (
 	nodeID      = regexp.MustCompile(`(?m)^node\.id=.*$`)
 	directoryID = regexp.MustCompile(`(?m)^directory\.id=.*$`)
 )
 
-// uuid returns a random Kafka Uuid: 16 bytes in unpadded base64url. Like Uuid.randomUuid, it avoids a leading dash.
-func uuid() string {
+// NewUUID returns a random Kafka Uuid: 16 bytes in unpadded base64url. Like Uuid.randomUuid, it avoids a leading dash.
+func NewUUID() string {
 	for {
 		var b [16]byte
 		_, _ = rand.Read(b[:])  // never fails, see crypto/rand

@@ -25,23 +25,22 @@ type Node struct {
 	Port int
 	// QuorumPort is the controller port of a node that is both broker and controller, or 0.
 	QuorumPort int
-	// JMXPort is the port of the JMX connector on 127.0.0.1, or 0 without Spec.JMX.
-	JMXPort int
 
-	host      string
-	prefix    []string // command prefix, e.g. ip netns exec
-	network   Network  // nil on the loopback interface
-	classpath []string
-	java      string
-	command   func(n *Node, class string, args ...string) []string
-	onExit    func(n *Node, status *os.ProcessState)
-	flags     []string
-	env       []string
-	logDirs   int
-	phase     MigrationPhase
-	spawner   *spawner
-	// controllers lists the IDs of the controllers in the node's configuration. Nil means all controllers.
-	controllers []int32
+	// These fields may be changed while the node is stopped. [Cluster.WriteConfig] applies Host, Disks and Adjust.
+	Host      string
+	Classpath []string
+	// Prefix precedes the node's command line, and Env is added to its environment.
+	Prefix, Env []string
+	// ServerFlags and ToolFlags are added to the JVM flags of the node, and to those of [Node.RunTool].
+	ServerFlags, ToolFlags []string
+	// Disks are log directories that are separate from the metadata log.
+	Disks []string
+	// Adjust changes the node's properties before they are written.
+	Adjust func(properties map[string]string)
+	// IsCutOff reports whether this process cannot connect to the node.
+	IsCutOff func() bool
+
+	cluster *Cluster
 
 	mu     sync.Mutex
 	cmd    *exec.Cmd
@@ -59,7 +58,7 @@ type Node struct {
 func (n *Node) IsBroker() bool { return n.role == roleBroker || n.role == roleCombined }
 
 // Addr returns the host:port of the node's listener.
-func (n *Node) Addr() string { return n.host + ":" + strconv.Itoa(n.Port) }
+func (n *Node) Addr() string { return n.Host + ":" + strconv.Itoa(n.Port) }
 
 // LogPath returns the file that collects stdout and stderr across restarts.
 func (n *Node) LogPath() string { return filepath.Join(n.Dir, "node.log") }
@@ -77,19 +76,15 @@ func (n *Node) ConfigPath() string { return filepath.Join(n.Dir, "node.propertie
 // IDsPath returns the path of the node's observer ids file, which initially does not exist.
 func (n *Node) IDsPath() string { return filepath.Join(n.Dir, "observer.ids") }
 
-// DataDir returns the directory of the node's metadata log and, without Spec.LogDirs, of its partitions.
+// DataDir returns the directory of the node's metadata log and, without Disks, of its partitions.
 func (n *Node) DataDir() string { return filepath.Join(n.Dir, "data") }
 
 // LogDirs returns the node's log.dirs.
 func (n *Node) LogDirs() []string {
-	if n.logDirs == 0 {
+	if len(n.Disks) == 0 {
 		return []string{n.DataDir()}
 	}
-	dirs := make([]string, n.logDirs)
-	for i := range dirs {
-		dirs[i] = filepath.Join(n.Dir, fmt.Sprint("logs-", i))
-	}
-	return dirs
+	return n.Disks
 }
 
 // PartitionDir returns the directory of the node's replica of a partition. It fails if no log directory has one.
@@ -125,8 +120,8 @@ func (n *Node) Start() error {
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.Env = append(os.Environ(), "KAFKA_OBSERVER_IDS_FILE="+n.IDsPath())
-	cmd.Env = append(cmd.Env, n.env...)
-	if err := n.spawner.start(cmd); err != nil {
+	cmd.Env = append(cmd.Env, n.Env...)
+	if err := n.cluster.Spawn(cmd); err != nil {
 		return fmt.Errorf("start node %d: %w", n.ID, err)
 	}
 	n.cmd = cmd
@@ -140,8 +135,8 @@ func (n *Node) Start() error {
 		n.mu.Lock()
 		signaled := n.signaled
 		n.mu.Unlock()
-		if n.onExit != nil && !signaled {
-			n.onExit(n, cmd.ProcessState)
+		if onExit := n.cluster.Spec.OnExit; onExit != nil && !signaled {
+			onExit(n, cmd.ProcessState)
 		}
 	}(n.exited)
 	return nil
@@ -152,17 +147,7 @@ func (n *Node) serverCommand() []string {
 	if !n.IsBroker() {
 		heap = "-Xmx192m"
 	}
-	args := append([]string{heap}, JVMFlags(n.flags)...)
-	if n.JMXPort != 0 {
-		const jmx = "-Dcom.sun.management.jmxremote."
-		args = append(args,
-			jmx+"port="+strconv.Itoa(n.JMXPort),
-			jmx+"host=127.0.0.1",
-			jmx+"authenticate=false",
-			jmx+"ssl=false",
-			"-Djava.rmi.server.hostname=127.0.0.1",
-		)
-	}
+	args := slices.Concat([]string{heap}, JVMFlags(n.cluster.Spec.JVMFlags), n.ServerFlags)
 	if n.role == roleZooKeeper {
 		return n.commandLine(args, ZooKeeperClass, n.ConfigPath())
 	}
@@ -172,10 +157,11 @@ func (n *Node) serverCommand() []string {
 // commandLine returns the command that runs a main class with the node's jars and logging configuration. If
 // [Spec.Command] is set, it builds the command instead.
 func (n *Node) commandLine(jvmFlags []string, class string, args ...string) []string {
-	if n.command != nil {
-		return n.command(n, class, args...)
+	spec := n.cluster.Spec
+	if spec.Command != nil {
+		return spec.Command(n, class, args...)
 	}
-	return slices.Concat([]string{n.java}, jvmFlags, n.RuntimeFlags(n.classpath), []string{class}, args)
+	return slices.Concat([]string{spec.Java}, jvmFlags, n.RuntimeFlags(n.Classpath), []string{class}, args)
 }
 
 // RuntimeFlags returns the JVM flags that select a class path, and the logging configuration in the node's directory.
@@ -197,6 +183,11 @@ func JVMFlags(extra []string) []string {
 		"-XX:-UsePerfData",
 		"-Djava.net.preferIPv4Stack=true",
 	}, extra...)
+}
+
+// LightStartFlags returns JVM flags that reduce JIT compilation and garbage collection during startup.
+func LightStartFlags() []string {
+	return []string{"-XX:CompileThresholdScaling=5", "-XX:MetaspaceSize=128m"}
 }
 
 // Running reports whether the process exists, even if paused.
@@ -305,7 +296,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 }
 
-// Beside returns a command line that runs in the same part of [Spec.Network] as a node.
-func (n *Node) Beside(command ...string) []string { return slices.Concat(n.prefix, command) }
+// Beside returns a command line that runs with the node's Prefix, for example in its network namespace.
+func (n *Node) Beside(command ...string) []string { return slices.Concat(n.Prefix, command) }
 
-func (n *Node) isCutOff() bool { return n.network != nil && n.network.IsCutOff(n.ID) }
+func (n *Node) isCutOff() bool { return n.IsCutOff != nil && n.IsCutOff() }

@@ -9,20 +9,13 @@ import (
 )
 
 func TestPortsUnique(t *testing.T) {
-	p, err := newPorts()
-	require.NoError(t, err)
-	defer p.release()
-	q, err := newPorts()
-	require.NoError(t, err)
-	defer q.release()
 	seen := map[int]bool{}
-	for range 50 {
-		for _, from := range []*ports{p, q} {
-			port, err := from.reserve()
-			require.NoError(t, err)
-			require.False(t, seen[port], "port %d twice", port)
-			seen[port] = true
-		}
+	for range 300 {
+		port, release, err := ReservePort()
+		require.NoError(t, err)
+		t.Cleanup(release)
+		require.False(t, seen[port], "port %d twice", port)
+		seen[port] = true
 	}
 }
 

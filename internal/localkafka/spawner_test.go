@@ -13,29 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSpawnerDropsDACOverride(t *testing.T) {
-	s, err := newSpawner(true)
-	require.NoError(t, err)
-	defer s.close()
-	secret := filepath.Join(t.TempDir(), "ids")
-	require.NoError(t, os.WriteFile(secret, []byte("4\n"), 0o644))
-
-	readable := exec.Command("cat", secret)
-	require.NoError(t, s.start(readable))
-	require.NoError(t, readable.Wait())
-
-	require.NoError(t, os.Chmod(secret, 0))
-	forbidden := exec.Command("cat", secret)
-	require.NoError(t, s.start(forbidden))
-	require.Error(t, forbidden.Wait(), "file permissions must apply even if the test runs as root")
-}
-
 func TestSpawnerProcessGroup(t *testing.T) {
-	s, err := newSpawner(true)
-	require.NoError(t, err)
-	defer s.close()
+	c := &Cluster{spawner: newSpawner()}
+	defer c.Close()
 	cmd := exec.Command("sleep", "60")
-	require.NoError(t, s.start(cmd))
+	require.NoError(t, c.Spawn(cmd))
 	group, err := syscall.Getpgid(cmd.Process.Pid)
 	require.NoError(t, err)
 	require.Equal(t, cmd.Process.Pid, group)
@@ -46,11 +28,10 @@ func TestSpawnerProcessGroup(t *testing.T) {
 // The test re-executes itself as a parent process that starts a child, and then kills the parent with SIGKILL.
 func TestSpawnerParentDeath(t *testing.T) {
 	if os.Getenv("LAB_OF_THE_TEST") == "1" {
-		s, err := newSpawner(true)
-		require.NoError(t, err)
+		c := &Cluster{spawner: newSpawner()}
 		cmd := exec.Command("sleep", "600")
-		require.NoError(t, s.start(cmd))
-		_, err = os.Stdout.WriteString(strconv.Itoa(cmd.Process.Pid) + "\n")
+		require.NoError(t, c.Spawn(cmd))
+		_, err := os.Stdout.WriteString(strconv.Itoa(cmd.Process.Pid) + "\n")
 		require.NoError(t, err)
 		select {}
 	}

@@ -3,11 +3,13 @@
 package localkafka
 
 import (
+	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
+	"runtime"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/upstream/versions"
 )
@@ -18,50 +20,24 @@ type Spec struct {
 	Mode versions.Mode
 	// Brokers is the number of brokers, 1 to 99. IDs start at 1.
 	Brokers int
-	// Controllers is the number of dedicated KRaft controllers, with IDs from FirstController. Zero selects combined
-	// nodes, and is required in ZooKeeper mode.
+	// Controllers is the number of dedicated KRaft controllers, with IDs from FirstController. With none, the brokers of a
+	// KRaft cluster are combined nodes.
 	Controllers int
-	// Migratable adds a stopped KRaft controller to a ZooKeeper cluster. See [Cluster.StartMigration].
-	Migratable bool
 	// Voters, if nonzero, makes only that many brokers combined nodes, starting with broker 1.
 	Voters int
-	// DynamicQuorum stores the voters in the metadata log (KIP-853), which needs Kafka 3.9 or later. The
-	// controllers' listeners must be plaintext.
-	DynamicQuorum bool
-	// FormatArgs are further arguments of 'kafka-storage.sh format', such as --add-scram.
-	FormatArgs []string
-	// Listeners are additional listeners, as NAME://HOST:PORT. They require a single-broker cluster, and Properties must
-	// set listener.security.protocol.map.
-	Listeners []string
-	// LogDirs, if nonzero, gives each KRaft broker that many log directories, separate from its metadata log.
-	LogDirs int
 	// JVMFlags are added to the command line of every node.
 	JVMFlags []string
-	// NodeJVMFlags are further flags by node ID.
-	NodeJVMFlags map[int32][]string
-	// NodeEnv maps node IDs to additional environment variables, as NAME=VALUE.
-	NodeEnv map[int32][]string
 	// KafkaDefaults leaves out [Settings] and the properties that reduce a node's footprint.
 	KafkaDefaults bool
 	// Properties overrides server properties on all brokers and controllers.
 	Properties map[string]string
-	// NodeProperties are further overrides by node ID.
-	NodeProperties map[int32]map[string]string
-	// Classpath is the default class path. Jars holds named alternatives, and NodeJars assigns them by node ID. See
-	// also [Cluster.SetClasspath].
-	Classpath []string
-	Jars      map[string][]string
-	NodeJars  map[int32]string
+	Classpath  []string
 	// First, if nonzero, is the broker that registers first. In ZooKeeper mode it becomes the controller.
 	First int32
-	// Network, if set, replaces the loopback interface. The cluster opens and closes it.
-	Network Network
-	// Users maps user names to passwords. If set, it must include Admin, and enables SASL/PLAIN and ACLs.
-	Users map[string]string
+	// ClientOpts are added to the options of the clients with which the cluster queries its brokers.
+	ClientOpts []kgo.Opt
 	// Racks overrides broker.rack by broker ID. The default is [Rack].
 	Racks map[int32]string
-	// JMX enables unauthenticated remote JMX on the loopback interface of each broker. See [Node.JMXPort].
-	JMX bool
 	// Java is the path of the java binary.
 	Java string
 	// Command, if set, returns the command line that runs a main class for a node. It replaces Classpath, Java and all
@@ -71,16 +47,6 @@ type Spec struct {
 	OnExit func(n *Node, status *os.ProcessState)
 	// Patience limits each wait for the cluster. The default of four minutes allows for a busy machine.
 	Patience time.Duration
-}
-
-// Network connects the nodes of a cluster. Tests implement it to simulate distance and outages.
-type Network interface {
-	Open() error
-	// Attach returns the address of a node whose ports are reserved, and the prefix of the commands that run beside it.
-	Attach(n *Node) (host string, prefix []string)
-	// IsCutOff reports whether this process cannot connect to a broker.
-	IsCutOff(broker int32) bool
-	Close() error
 }
 
 // The main classes of Kafka's scripts.
@@ -99,36 +65,18 @@ const (
 // OffsetsPartitions is the number of partitions that the brokers expect __consumer_offsets to have.
 const OffsetsPartitions = 3
 
-// Admin is the name of the superuser.
-const Admin = "admin"
-
 func (s Spec) validate() error {
 	switch {
-	case len(s.Users) > 0 && s.Users[Admin] == "":
-		return fmt.Errorf("users %v: expected %s among them", slices.Sorted(maps.Keys(s.Users)), Admin)
+	case runtime.GOOS != "linux": // only Linux kills the nodes if this process crashes
+		return errors.New("local clusters need Linux")
 	case s.Mode != versions.KRaft && s.Mode != versions.ZK:
 		return fmt.Errorf("cluster mode %q: expected %s or %s", s.Mode, versions.KRaft, versions.ZK)
 	case s.Brokers < 1 || s.Brokers > 99:
 		return fmt.Errorf("%d brokers: expected 1 to 99", s.Brokers)
 	case s.Command == nil && (len(s.Classpath) == 0 || s.Java == ""):
 		return fmt.Errorf("cluster without a class path or a java binary")
-	case len(s.Listeners) > 0 && s.Brokers > 1:
-		return fmt.Errorf("listeners %v for %d brokers: their ports allow only one", s.Listeners, s.Brokers)
-	case s.Mode == versions.ZK && s.Controllers != 0:
-		return fmt.Errorf("%d separate controllers: a ZooKeeper cluster has none", s.Controllers)
 	}
 	return nil
-}
-
-// classpath returns the named class path, or the default for "".
-func (s Spec) classpath(name string) ([]string, error) {
-	if name == "" {
-		return s.Classpath, nil
-	}
-	if jars, ok := s.Jars[name]; ok {
-		return jars, nil
-	}
-	return nil, fmt.Errorf("no jars named %q: the cluster has %v", name, slices.Sorted(maps.Keys(s.Jars)))
 }
 
 // role is a value of process.roles, or "zookeeper".
@@ -146,9 +94,6 @@ func (s Spec) nodes() []*Node {
 	var out []*Node
 	if s.Mode == versions.ZK {
 		out = append(out, &Node{ID: ZooKeeperID, role: roleZooKeeper})
-		if s.Migratable {
-			out = append(out, &Node{ID: FirstController, role: roleController, phase: Migrating})
-		}
 	}
 	for i := range s.Controllers {
 		out = append(out, &Node{ID: FirstController + int32(i), role: roleController})
@@ -159,7 +104,7 @@ func (s Spec) nodes() []*Node {
 		if s.Mode == versions.KRaft && votes {
 			r = roleCombined
 		}
-		out = append(out, &Node{ID: 1 + int32(i), role: r, logDirs: s.LogDirs})
+		out = append(out, &Node{ID: 1 + int32(i), role: r})
 	}
 	return out
 }

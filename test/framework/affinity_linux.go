@@ -7,14 +7,14 @@ import (
 	"slices"
 	"strconv"
 
-	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 
 	"golang.org/x/sys/unix"
 )
 
 // IsolateCPU pins the given nodes to one of this process's CPUs, and all other nodes to the remaining CPUs. A node
 // stays pinned until it restarts. IsolateCPU fails if there is only one CPU, or if a node is not running.
-func IsolateCPU(c *localkafka.Cluster, ids ...int32) error {
+func IsolateCPU(c *localtest.Cluster, ids ...int32) error {
 	var own, rest unix.CPUSet
 	if err := unix.SchedGetaffinity(0, &rest); err != nil {
 		return fmt.Errorf("read the CPU affinity: %w", err)

@@ -5,8 +5,8 @@ package framework
 import (
 	"errors"
 
-	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 )
 
 // IsolateCPU requires Linux.
-func IsolateCPU(*localkafka.Cluster, ...int32) error { return errors.ErrUnsupported }
+func IsolateCPU(*localtest.Cluster, ...int32) error { return errors.ErrUnsupported }

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -27,7 +27,7 @@ const Patience = 4 * time.Minute
 // a test's time, so related cases should share one Fixture and run in sequence with [Fixture.Subtest].
 type Fixture struct {
 	*testing.T
-	Cluster *localkafka.Cluster
+	Cluster *localtest.Cluster
 	Admin   *kadm.Client
 	// Connection holds the connection flags that [Fixture.Command] passes to observerctl.
 	Connection []string
@@ -42,30 +42,30 @@ type Fixture struct {
 //   - in ZooKeeper mode, broker 1 is the controller
 //
 // The patched jars are built only if spec.Classpath is nil.
-func Start(t *testing.T, spec localkafka.Spec) Fixture {
+func Start(t *testing.T, spec localtest.Spec) Fixture {
 	t.Helper()
 	return StartIn(t, ClusterDir(t), spec)
 }
 
 // StartIn is like [Start], in a directory from [ClusterDir] that the test has prepared.
-func StartIn(t *testing.T, dir string, spec localkafka.Spec) Fixture {
+func StartIn(t *testing.T, dir string, spec localtest.Spec) Fixture {
 	t.Helper()
 	return start(t, dir, VersionFor(spec.Mode), versions.Full, spec)
 }
 
 // StartVersion is like [Start], but uses the given Kafka version.
-func StartVersion(t *testing.T, version string, spec localkafka.Spec) Fixture {
+func StartVersion(t *testing.T, version string, spec localtest.Spec) Fixture {
 	t.Helper()
 	return start(t, ClusterDir(t), version, versions.Full, spec)
 }
 
 // StartMinimal is like [Start], for the default profile. Use it unless the test needs a feature of the full profile.
-func StartMinimal(t *testing.T, spec localkafka.Spec) Fixture {
+func StartMinimal(t *testing.T, spec localtest.Spec) Fixture {
 	t.Helper()
 	return start(t, ClusterDir(t), MinimalVersionFor(spec.Mode), versions.Minimal, spec)
 }
 
-func start(t *testing.T, dir, version string, profile versions.Profile, spec localkafka.Spec) Fixture {
+func start(t *testing.T, dir, version string, profile versions.Profile, spec localtest.Spec) Fixture {
 	t.Helper()
 	if spec.Mode == "" {
 		spec.Mode = versions.KRaft

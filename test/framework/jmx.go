@@ -47,7 +47,7 @@ func (f Fixture) Gauge(t require.TestingT, broker int32, name string) int64 {
 	}
 	f.jmx.mu.Lock()
 	defer f.jmx.mu.Unlock()
-	_, err := fmt.Fprintln(f.jmx.in, f.Cluster.Node(broker).JMXPort, name)
+	_, err := fmt.Fprintln(f.jmx.in, f.Cluster.JMXPorts[broker], name)
 	require.NoError(t, err)
 	line, err := f.jmx.out.ReadString('\n')
 	require.NoError(t, err)

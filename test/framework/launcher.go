@@ -19,9 +19,10 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 )
 
-// StockJars is the name that selects the unpatched jars in Spec.NodeJars and [localkafka.Cluster.SetClasspath].
+// StockJars is the name that selects the unpatched jars in Spec.NodeJars and [localtest.Cluster.SetClasspath].
 const StockJars = "stock"
 
 // Launcher starts clusters from one distribution.
@@ -32,11 +33,14 @@ type Launcher struct {
 	ArchiveDir string
 }
 
+// PatchedJars returns the paths of the bundle's jars.
+func (l Launcher) PatchedJars() []string { return localtest.PatchedJars(l.Distribution) }
+
 // Launch starts a cluster in dir. By default, the nodes run the patched jars on the distribution's JDK. The caller must
 // close the cluster. If the cluster fails to start, dir is kept and the error includes its path.
 func (l Launcher) Launch(
-	ctx context.Context, spec localkafka.Spec, dir string, log *slog.Logger,
-) (*localkafka.Cluster, error) {
+	ctx context.Context, spec localtest.Spec, dir string, log *slog.Logger,
+) (*localtest.Cluster, error) {
 	if spec.Network != nil {
 		if err := link.Available(); err != nil {
 			return nil, fmt.Errorf("network faults: %w", err)
@@ -54,9 +58,9 @@ func (l Launcher) Launch(
 		if err != nil {
 			return nil, err
 		}
-		spec.JVMFlags = slices.Concat([]string{localkafka.ArchiveFlag + archive}, localkafka.LightStartFlags(), spec.JVMFlags)
+		spec.JVMFlags = slices.Concat([]string{localtest.ArchiveFlag + archive}, localkafka.LightStartFlags(), spec.JVMFlags)
 	}
-	c, err := localkafka.Start(ctx, spec, dir, log)
+	c, err := localtest.Start(ctx, spec, dir, log)
 	if err != nil {
 		return nil, fmt.Errorf("%w; the logs are in %s", err, dir)
 	}
@@ -64,7 +68,7 @@ func (l Launcher) Launch(
 }
 
 // classArchive returns the path of the class data archive for the spec's mode.
-func (l Launcher) classArchive(ctx context.Context, spec localkafka.Spec) (string, error) {
+func (l Launcher) classArchive(ctx context.Context, spec localtest.Spec) (string, error) {
 	archive := filepath.Join(l.ArchiveDir, fmt.Sprintf("%s-jdk%s.jsa", spec.Mode, l.JDK.Version))
 	return archive, createOnce(ctx, archive, func(path string) error {
 		return archiveClasses(ctx, spec, filepath.Join(filepath.Dir(path), "cluster"), path)
@@ -73,8 +77,8 @@ func (l Launcher) classArchive(ctx context.Context, spec localkafka.Spec) (strin
 
 // archiveClasses runs a short-lived broker in dir, which must be absent or empty, and writes its class data archive
 // (JEP 350) to the file archive. Only the Mode, Classpath and Java of spec are used.
-func archiveClasses(ctx context.Context, spec localkafka.Spec, dir, archive string) error {
-	c, err := localkafka.Start(ctx, localkafka.Spec{
+func archiveClasses(ctx context.Context, spec localtest.Spec, dir, archive string) error {
+	c, err := localtest.Start(ctx, localtest.Spec{
 		Mode:         spec.Mode,
 		Classpath:    spec.Classpath,
 		Java:         spec.Java,

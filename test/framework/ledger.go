@@ -17,7 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/segment"
 )
 
@@ -98,7 +98,7 @@ func AwaitSameLogs(t require.TestingT, logDirs ...string) {
 }
 
 // LiveLogDirs returns the log directories of the running brokers, except those that a fault has removed.
-func LiveLogDirs(cluster *localkafka.Cluster) (dirs []string) {
+func LiveLogDirs(cluster *localtest.Cluster) (dirs []string) {
 	for _, broker := range cluster.LiveBrokers() {
 		for _, dir := range cluster.Node(broker).LogDirs() {
 			if info, err := os.Stat(dir); err == nil && info.IsDir() {

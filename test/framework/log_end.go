@@ -6,11 +6,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 )
 
 // LogEnd returns the log end offset of a broker's replica of the topic's first partition. It fails if there is none.
-func LogEnd(ctx context.Context, c *localkafka.Cluster, broker int32, topic string) (int64, error) {
+func LogEnd(ctx context.Context, c *localtest.Cluster, broker int32, topic string) (int64, error) {
 	ends, err := LogEnds(ctx, c, broker, topic, 1)
 	if err != nil {
 		return 0, err
@@ -19,7 +19,7 @@ func LogEnd(ctx context.Context, c *localkafka.Cluster, broker int32, topic stri
 }
 
 // LogEnds is like [LogEnd] for the first n partitions, in order.
-func LogEnds(ctx context.Context, c *localkafka.Cluster, broker int32, topic string, n int32) ([]int64, error) {
+func LogEnds(ctx context.Context, c *localtest.Cluster, broker int32, topic string, n int32) ([]int64, error) {
 	const debuggingReplica, latest = -2, -1
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = debuggingReplica

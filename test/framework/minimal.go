@@ -10,6 +10,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 )
 
 // WriteObserverIDs replaces the observer.ids file of each node.
@@ -24,7 +25,7 @@ func WriteObserverIDs(nodes []*localkafka.Node, observers ...int32) error {
 
 // SetObserverIDs calls [WriteObserverIDs], and waits until the responsive nodes have applied the list. It reads their
 // log files, because controllers do not report the list in any other way.
-func SetObserverIDs(ctx context.Context, c *localkafka.Cluster, nodes []*localkafka.Node, observers ...int32) error {
+func SetObserverIDs(ctx context.Context, c *localtest.Cluster, nodes []*localkafka.Node, observers ...int32) error {
 	if err := WriteObserverIDs(nodes, observers...); err != nil {
 		return err
 	}

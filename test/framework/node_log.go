@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 )
 
 // CountLogLines counts the complete lines that contain text in a node's log, after byte offset from.
@@ -50,7 +51,7 @@ var fencingLine = regexp.MustCompile(`(?m)^\[([^\]]+)\] .* Fencing broker (\d+) 
 
 // Fencings returns the session expiries that the controllers have logged after since. The result can include expiries
 // that had no effect, because a controller keeps logging them until it notices that it has lost its leadership.
-func Fencings(c *localkafka.Cluster, since time.Time) (fencings []Fencing, err error) {
+func Fencings(c *localtest.Cluster, since time.Time) (fencings []Fencing, err error) {
 	for _, id := range c.ControllerIDs() {
 		log, err := os.ReadFile(c.Node(id).LogPath())
 		if err != nil {

@@ -30,7 +30,7 @@ func (f Fixture) Client(opts ...kgo.Opt) *kgo.Client {
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.AlwaysRetryEOF(), // a broker can be killed during the first request on a connection
 	}
-	client, err := kgo.NewClient(slices.Concat(defaults, f.Cluster.AuthOpts(), opts)...)
+	client, err := f.Cluster.NewClient(slices.Concat(defaults, opts)...)
 	require.NoError(f, err)
 	f.Cleanup(client.Close)
 	return client

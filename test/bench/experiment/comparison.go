@@ -18,6 +18,7 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 )
 
 const (
@@ -158,7 +159,7 @@ type twoCopies struct {
 	profile  profile
 	jvmFlags []string
 	// target is MirrorMaker's cluster in west.
-	target *localkafka.Cluster
+	target *localtest.Cluster
 	// targetAddr is a listener of target that both sides of the link can reach.
 	targetAddr string
 }
@@ -176,7 +177,7 @@ func (s *session) withTwoCopies(p profile, jvmFlags []string, measure func(*twoC
 	measure(c)
 
 	c.killClients()
-	for _, cluster := range []*localkafka.Cluster{c.source, c.target} {
+	for _, cluster := range []*localtest.Cluster{c.source, c.target} {
 		check(errors.Join(cluster.Close(), cluster.Remove()))
 	}
 }
@@ -198,7 +199,7 @@ func (c *twoCopies) startTarget(port int) {
 	check(err)
 	c.targetAddr = net.JoinHostPort(host, fmt.Sprint(port))
 
-	c.target = c.start(localkafka.Spec{
+	c.target = c.start(localtest.Spec{
 		Brokers:   1,
 		Listeners: []string{"LINK://" + c.targetAddr},
 		Properties: lo.Assign(distantProperties(defaultProfile), map[string]string{
@@ -235,7 +236,7 @@ func (c *twoCopies) startMirror(from, to string, beside int32, overrides string)
 }
 
 // remote returns the cluster and the broker that hold a replicator's copy.
-func (c *twoCopies) remote(replicator string) (*localkafka.Cluster, int32) {
+func (c *twoCopies) remote(replicator string) (*localtest.Cluster, int32) {
 	if replicator == viaMirror {
 		return c.target, 1
 	}
@@ -243,7 +244,7 @@ func (c *twoCopies) remote(replicator string) (*localkafka.Cluster, int32) {
 }
 
 // logEnds returns the log end offsets of a broker's replicas of a topic, by partition.
-func (c *twoCopies) logEnds(cluster *localkafka.Cluster, broker int32, topic string) []int64 {
+func (c *twoCopies) logEnds(cluster *localtest.Cluster, broker int32, topic string) []int64 {
 	return must(framework.LogEnds(c.ctx, cluster, broker, topic, partitions))
 }
 

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 )
 
 const (
@@ -211,7 +211,7 @@ func (c *twoCopies) readEast(topic string) (numbers []int64, ends []string) {
 
 // readCopy returns the record numbers in a broker's logs. It parses each segment separately, because the last batch of
 // any segment may be incomplete.
-func readCopy(cluster *localkafka.Cluster, broker int32, topic string) (numbers []int64) {
+func readCopy(cluster *localtest.Cluster, broker int32, topic string) (numbers []int64) {
 	for _, path := range segments(cluster, broker, topic) {
 		numbers = append(numbers, lo.Keys(readNumbers(must(os.ReadFile(path))))...)
 	}

@@ -6,13 +6,13 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 )
 
 // CrashedSite describes the setup in which the comparison with MirrorMaker 2 crashes the site east.
 type CrashedSite struct {
 	// Spec has brokers 1 and 2 in east, behind a link, and broker 3 and the controller in west.
-	Spec localkafka.Spec
+	Spec localtest.Spec
 	// ClusterDefaults are the cluster defaults, as key=value.
 	ClusterDefaults []string
 	// Assignment is the replica assignment of the application's topic.

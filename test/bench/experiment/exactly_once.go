@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"observer-patch/internal/cluster/kafka/recordbatch"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/traffic"
 )
@@ -39,7 +39,7 @@ consumer gets from the leader.`,
 }
 
 func runExactlyOnce(s *session) {
-	c := s.start(localkafka.Spec{
+	c := s.start(localtest.Spec{
 		Brokers:     4,
 		Controllers: 1,
 		Properties:  map[string]string{"transaction.state.log.replication.factor": "4"},
@@ -88,7 +88,7 @@ func runExactlyOnce(s *session) {
 
 // compareReplicas records the logs of two brokers and the leader's read_committed view, once the last marker has
 // reached both.
-func (s *session) compareReplicas(c *localkafka.Cluster, rec *history.Recorder, phase string, leader, observer int32) {
+func (s *session) compareReplicas(c *localtest.Cluster, rec *history.Recorder, phase string, leader, observer int32) {
 	admin := must(c.Admin())
 	end := int64(0)
 	s.await(c, "the last transaction has ended", func() bool {

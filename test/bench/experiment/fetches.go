@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"gonum.org/v1/gonum/stat"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/paired"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 )
 
@@ -92,7 +92,7 @@ polling the files takes CPU time. At the end, each observer joins the ISR.`,
 // fetchLab has one observer for each of fetchSettings.
 type fetchLab struct {
 	*session
-	cluster *localkafka.Cluster
+	cluster *localtest.Cluster
 	client  *kgo.Client
 	written int64
 }
@@ -126,7 +126,7 @@ func runFetches(s *session) {
 }
 
 func startFetchLab(s *session) *fetchLab {
-	spec := localkafka.Spec{
+	spec := localtest.Spec{
 		Brokers:        2 + len(fetchSettings),
 		Controllers:    1,
 		Properties:     map[string]string{"broker.session.timeout.ms": "120000"}, // a frozen observer must not be fenced

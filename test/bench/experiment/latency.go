@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"gonum.org/v1/gonum/stat"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/bench/paired"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 )
 
@@ -84,7 +84,7 @@ var (
 
 // runLatency records milliseconds by link and layout.
 func runLatency(s *session) {
-	c := s.start(localkafka.Spec{Brokers: 5, Controllers: 1, Network: link.To(farObserver, farMember)},
+	c := s.start(localtest.Spec{Brokers: 5, Controllers: 1, Network: link.To(farObserver, farMember)},
 		fmt.Sprint("observer.broker.ids=", farObserver))
 	for _, l := range layouts {
 		check(c.CreateTopic(s.ctx, l.topic, [][]int32{l.replicas}))

@@ -7,9 +7,9 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/errkind"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 )
 
 // linkedSites is a two-site cluster and its clients. The network link between the sites, east and west, can be slowed
@@ -17,14 +17,14 @@ import (
 type linkedSites struct {
 	*session
 	// source is the cluster. It consists of the brokers in east, and of one broker and the controller in west.
-	source *localkafka.Cluster
+	source *localtest.Cluster
 	// stopClients holds the functions that stop the client JVMs.
 	stopClients []func()
 }
 
 // linkedSpec returns the nodes of [linkedSites].
-func linkedSpec() localkafka.Spec {
-	return localkafka.Spec{
+func linkedSpec() localtest.Spec {
+	return localtest.Spec{
 		Brokers:     3,
 		Controllers: 1,
 		Network:     link.To(east...),

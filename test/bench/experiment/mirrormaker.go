@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/segment"
 )
@@ -61,13 +61,13 @@ status.storage.replication.factor=1
 
 func runMirrorMaker(s *session) {
 	const observer = 3
-	source := s.start(localkafka.Spec{Brokers: 3, Voters: 1}, "observer.broker.ids=3")
-	target := s.start(localkafka.Spec{Brokers: 1, Properties: map[string]string{"min.insync.replicas": "1"}})
+	source := s.start(localtest.Spec{Brokers: 3, Voters: 1}, "observer.broker.ids=3")
+	target := s.start(localtest.Spec{Brokers: 1, Properties: map[string]string{"min.insync.replicas": "1"}})
 	var values []string
 	for i := range mirroredRecords {
 		values = append(values, strconv.Itoa(i))
 	}
-	onDisk := func(c *localkafka.Cluster, broker int32, topic string) (values []string) {
+	onDisk := func(c *localtest.Cluster, broker int32, topic string) (values []string) {
 		for _, r := range must(segment.Decode(readLog(c, broker, topic))) {
 			values = append(values, r.Value)
 		}

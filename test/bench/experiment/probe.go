@@ -16,8 +16,8 @@ import (
 	"github.com/samber/lo"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 )
 
 const probeMethod = `
@@ -97,14 +97,14 @@ func (p profile) serverProperties() map[string]string {
 // probe is a running Probe.java that writes to the ledger topic.
 type probe struct {
 	*session
-	c    *localkafka.Cluster
+	c    *localtest.Cluster
 	isr  []int32 // without a fault
 	log  string
 	stop func()
 }
 
 // startProbe starts the producer, which the caller must stop. A cluster's successive probes share one log.
-func (s *session) startProbe(c *localkafka.Cluster, p profile, isr ...int32) probe {
+func (s *session) startProbe(c *localtest.Cluster, p profile, isr ...int32) probe {
 	config := append(properties(p.producer), "bootstrap.servers="+strings.Join(c.Addrs(), ","))
 	configFile := s.writeFile("probe.properties", strings.Join(config, "\n"))
 	sourceFile := s.writeFile("Probe.java", probeSource)

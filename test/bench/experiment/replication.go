@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 )
 
@@ -76,7 +76,7 @@ func runReplication(s *session) {
 	settings := map[string]string{"min.insync.replicas": "1"}
 	for _, t := range tunings {
 		maps.Copy(settings, t.settings)
-		spec := localkafka.Spec{Brokers: 2, Voters: 1, Network: link.To(observer), Properties: settings}
+		spec := localtest.Spec{Brokers: 2, Voters: 1, Network: link.To(observer), Properties: settings}
 		c := s.start(spec, "observer.broker.ids=2")
 		check(c.CreateTopic(s.ctx, ledger, slices.Repeat([][]int32{{1, observer}}, backlogPartitions)))
 		check(c.Node(observer).Stop(s.ctx))
@@ -104,7 +104,7 @@ func runReplication(s *session) {
 	}
 }
 
-func (s *session) writeBacklog(c *localkafka.Cluster) {
+func (s *session) writeBacklog(c *localtest.Cluster) {
 	client := newClient(c)
 	defer client.Close()
 	var records []*kgo.Record

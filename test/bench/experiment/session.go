@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/bench/idle"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/robustness/lab"
 )
 
@@ -82,7 +83,7 @@ type session struct {
 	env      Environment
 	ctx      context.Context
 	dir      string
-	clusters []*localkafka.Cluster
+	clusters []*localtest.Cluster
 }
 
 type abort struct{ err error }
@@ -125,7 +126,7 @@ func (e Experiment) Run(ctx context.Context, env Environment) (_ Data, err error
 }
 
 // start starts a KRaft cluster with the given cluster defaults, each key=value.
-func (s *session) start(spec localkafka.Spec, defaults ...string) *localkafka.Cluster {
+func (s *session) start(spec localtest.Spec, defaults ...string) *localtest.Cluster {
 	spec.Mode = versions.KRaft
 	launcher := framework.Launcher{Distribution: s.env.Kafka, ArchiveDir: s.dir}
 	c := must(launcher.Launch(s.ctx, spec, filepath.Join(s.dir, strconv.Itoa(len(s.clusters))), s.env.Log))
@@ -139,8 +140,8 @@ func (s *session) start(spec localkafka.Spec, defaults ...string) *localkafka.Cl
 }
 
 // startTwoSites starts brokers 1 and 2 in the rack east, and observers 3 and 4 in west, with automatic promotion.
-func (s *session) startTwoSites(settings map[string]string, topic string) *localkafka.Cluster {
-	c := s.start(localkafka.Spec{
+func (s *session) startTwoSites(settings map[string]string, topic string) *localtest.Cluster {
+	c := s.start(localtest.Spec{
 		Brokers:     4,
 		Controllers: 1,
 		Properties:  settings,
@@ -152,12 +153,12 @@ func (s *session) startTwoSites(settings map[string]string, topic string) *local
 }
 
 // awaitISR waits until the topic's only partition has this ISR, given in ascending order, and returns its leader.
-func (s *session) awaitISR(c *localkafka.Cluster, topic string, isr ...int32) (leader int32) {
+func (s *session) awaitISR(c *localtest.Cluster, topic string, isr ...int32) (leader int32) {
 	check(c.AwaitISR(s.ctx, topic, isr...))
 	return must(c.Partitions(s.ctx, isr[0], topic))[0].Leader
 }
 
-func (s *session) await(c *localkafka.Cluster, what string, cond func() bool) {
+func (s *session) await(c *localtest.Cluster, what string, cond func() bool) {
 	check(c.Await(s.ctx, waitTimeout, what, func(context.Context) error {
 		if !cond() {
 			return errors.New("not yet")
@@ -173,7 +174,7 @@ func (s *session) writeFile(name, text string) string {
 }
 
 // consume passes the values of the topic's only partition to more, until that returns false.
-func (s *session) consume(c *localkafka.Cluster, topic string, level kgo.IsolationLevel, more func(value string) bool) {
+func (s *session) consume(c *localtest.Cluster, topic string, level kgo.IsolationLevel, more func(value string) bool) {
 	client := newClient(c, kgo.ConsumeTopics(topic), kgo.FetchIsolationLevel(level))
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(s.ctx, waitTimeout)
@@ -190,7 +191,7 @@ func (s *session) consume(c *localkafka.Cluster, topic string, level kgo.Isolati
 }
 
 // newClient returns an idempotent producer with acks=all that neither lingers nor compresses.
-func newClient(c *localkafka.Cluster, opts ...kgo.Opt) *kgo.Client {
+func newClient(c *localtest.Cluster, opts ...kgo.Opt) *kgo.Client {
 	common := []kgo.Opt{
 		kgo.SeedBrokers(c.Addrs()...),
 		kgo.ProducerLinger(0),
@@ -201,19 +202,19 @@ func newClient(c *localkafka.Cluster, opts ...kgo.Opt) *kgo.Client {
 }
 
 // segments returns the paths of a broker's log segments of the topic, by partition and offset.
-func segments(c *localkafka.Cluster, broker int32, topic string) []string {
+func segments(c *localtest.Cluster, broker int32, topic string) []string {
 	return must(filepath.Glob(filepath.Join(c.Node(broker).DataDir(), topic+"-*", "*.log")))
 }
 
 // logSize returns the size of those segments in bytes.
-func logSize(c *localkafka.Cluster, broker int32, topic string) (size int64) {
+func logSize(c *localtest.Cluster, broker int32, topic string) (size int64) {
 	for _, path := range segments(c, broker, topic) {
 		size += must(os.Stat(path)).Size()
 	}
 	return size
 }
 
-func readLog(c *localkafka.Cluster, broker int32, topic string) (log []byte) {
+func readLog(c *localtest.Cluster, broker int32, topic string) (log []byte) {
 	for _, path := range segments(c, broker, topic) {
 		log = append(log, must(os.ReadFile(path))...)
 	}

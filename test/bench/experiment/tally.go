@@ -5,16 +5,16 @@ package experiment
 import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 )
 
 // endMark is the value of a topic's last record. Once a reader has seen it, any missing record is lost and not just
 // late.
 const endMark = "end"
 
-func (s *session) markEnd(c *localkafka.Cluster, topic string) { s.produce(c, topic, endMark) }
+func (s *session) markEnd(c *localtest.Cluster, topic string) { s.produce(c, topic, endMark) }
 
-func (s *session) produce(c *localkafka.Cluster, topic string, values ...string) {
+func (s *session) produce(c *localtest.Cluster, topic string, values ...string) {
 	client := newClient(c, kgo.DefaultProduceTopic(topic), kgo.ProducerBatchMaxBytes(1024))
 	defer client.Close()
 	var records []*kgo.Record
@@ -25,7 +25,7 @@ func (s *session) produce(c *localkafka.Cluster, topic string, values ...string)
 }
 
 // readToEnd returns the values before the end mark.
-func (s *session) readToEnd(c *localkafka.Cluster, topic string, level kgo.IsolationLevel) (values []string) {
+func (s *session) readToEnd(c *localtest.Cluster, topic string, level kgo.IsolationLevel) (values []string) {
 	s.consume(c, topic, level, func(value string) bool {
 		values = append(values, value)
 		return value != endMark

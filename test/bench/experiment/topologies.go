@@ -9,6 +9,7 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 )
 
@@ -67,7 +68,7 @@ func runZoneOutage(s *session) {
 }
 
 func (t topology) measure(s *session, p profile) {
-	c := s.start(localkafka.Spec{Brokers: t.brokers, Controllers: t.controllers, Properties: p.serverProperties()},
+	c := s.start(localtest.Spec{Brokers: t.brokers, Controllers: t.controllers, Properties: p.serverProperties()},
 		"observer.broker.ids="+t.observers, "observer.promotion=under-min-isr")
 	defer c.Close()
 	check(c.CreateTopic(s.ctx, ledger, [][]int32{c.BrokerIDs()}))

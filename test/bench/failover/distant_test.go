@@ -23,6 +23,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
@@ -43,7 +44,7 @@ func TestDistantFailback(t *testing.T) {
 	if tool == "" {
 		tool = framework.Observerctl(t)
 	}
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers:    3,
 		Network:    link.To(1, 2),
 		Racks:      map[int32]string{1: "east", 2: "east", 3: "west"},

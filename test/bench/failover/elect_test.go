@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
@@ -38,7 +38,7 @@ func TestElectionTime(t *testing.T) {
 // electObserver leaves only one observer, so the command also has to lower min.insync.replicas of every topic. A group
 // without members has read all partitions.
 func electObserver(t *testing.T, s size) (got times) {
-	f := framework.StartMinimal(t, localkafka.Spec{
+	f := framework.StartMinimal(t, localtest.Spec{
 		Brokers:    3,
 		Properties: map[string]string{"log.index.size.max.bytes": "4096", "replica.lag.time.max.ms": "30000"},
 	})

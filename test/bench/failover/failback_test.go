@@ -12,8 +12,8 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl/recoverycmd"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
@@ -22,7 +22,7 @@ import (
 // measures how long the salvage and the switchover back to east take.
 func TestFailbackTime(t *testing.T) {
 	tier.Benchmark(t, *measure)
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers:    4,
 		Racks:      map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 		Properties: map[string]string{"log.index.size.max.bytes": "4096", "replica.lag.time.max.ms": "30000"},

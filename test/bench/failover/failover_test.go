@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
@@ -80,7 +81,7 @@ func median(times []time.Duration) time.Duration {
 // failOver kills east and fails over. Every group has committed offsets beyond the log ends of one topic, and one
 // group has active members.
 func failOver(t *testing.T, s size) (got times) {
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 		Properties: map[string]string{

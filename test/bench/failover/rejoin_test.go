@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/tier"
@@ -26,7 +26,7 @@ func TestRejoinTraffic(t *testing.T) {
 		newRecords = 200
 	)
 
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers:    2,
 		Racks:      map[int32]string{east: "east", west: "west"},
 		JMX:        true,

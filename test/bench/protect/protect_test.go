@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/report"
 	"observer-patch/test/framework/tier"
 )
@@ -32,7 +32,7 @@ const (
 func TestProtectLatency(t *testing.T) {
 	tier.Benchmark(t, *measure)
 	tier.Requires(t, link.Available())
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers:    3,
 		Network:    link.To(3),
 		Properties: map[string]string{"min.insync.replicas": "1"},

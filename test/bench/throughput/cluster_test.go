@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 )
 
 // layout describes a cluster and its series.
@@ -77,7 +77,7 @@ const testedJars = "tested"
 
 // start starts a stock cluster with an observer list, and writes one record to each partition.
 func start(t *testing.T, l layout, tested []string) cluster {
-	c := cluster{layout: l, Fixture: framework.Start(t, localkafka.Spec{
+	c := cluster{layout: l, Fixture: framework.Start(t, localtest.Spec{
 		Brokers:  int(slices.Max(l.measured)),
 		Voters:   1,
 		JVMFlags: jvmFlags,

@@ -22,10 +22,10 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/recovery/store"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/localtest"
 )
 
 var binary = flag.String("binary", "", "the absolute path of an observerctl to test instead of the working tree")
@@ -92,7 +92,7 @@ func startSites(t *testing.T, sc scenario) *sites {
 
 		"rlmm.config.remote.log.metadata.topic.replication.factor": "4",
 	})
-	f := framework.StartIn(t, dir, localkafka.Spec{Brokers: 4, Racks: racks, Properties: properties})
+	f := framework.StartIn(t, dir, localtest.Spec{Brokers: 4, Racks: racks, Properties: properties})
 	s := &sites{Fixture: f, scenario: sc, java: startHost(f), census: census{}, exports: t.TempDir()}
 	t.Chdir(s.exports)
 

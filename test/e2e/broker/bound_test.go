@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cluster/status"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -30,7 +30,7 @@ func TestBoundWithoutRemoteSite(t *testing.T) {
 		// inFlight is a tolerance, because the leader may process broker 3's last fetch shortly after the kill.
 		inFlight = time.Second
 	)
-	f := start(t, localkafka.Spec{
+	f := start(t, localtest.Spec{
 		Brokers:    3,
 		Racks:      map[int32]string{1: "east", 2: "east", 3: "west"},
 		Properties: map[string]string{"transaction.state.log.num.partitions": "1"},

@@ -25,13 +25,14 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
 func TestObserversWithKRaft(t *testing.T) {
 	tier.CI(t)
 	// The long timeouts prevent ISR shrinks and leader changes on a busy machine.
-	f := startMinimal(t, localkafka.Spec{
+	f := startMinimal(t, localtest.Spec{
 		Brokers: 3,
 		Properties: map[string]string{
 			"replica.lag.time.max.ms":   "120000",
@@ -55,7 +56,7 @@ func TestFullProfile(t *testing.T) {
 	tier.CI(t)
 	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
 		t.Run(string(mode), func(t *testing.T) {
-			f := start(t, localkafka.Spec{Mode: mode, Brokers: 3, Properties: map[string]string{
+			f := start(t, localtest.Spec{Mode: mode, Brokers: 3, Properties: map[string]string{
 				"observer.broker.ids":       "1",
 				"replica.lag.time.max.ms":   "120000",
 				"broker.session.timeout.ms": "18000",

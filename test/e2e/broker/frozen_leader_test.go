@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -18,7 +19,7 @@ import (
 // pauses the leader just before that request. The observer must still apply metadata, which needs the fetcher's lock.
 func TestGuardWithFrozenLeader(t *testing.T) {
 	tier.Shard(t, "guard")
-	f := start(t, localkafka.Spec{Brokers: 2, Properties: map[string]string{"request.timeout.ms": framework.Never}})
+	f := start(t, localtest.Spec{Brokers: 2, Properties: map[string]string{"request.timeout.ms": framework.Never}})
 	f.Set("observer.broker.ids", "2")
 	l := divergeAcrossEpochs(f, "cleanup.policy=compact")
 	leader := f.Cluster.Node(1)

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -17,7 +17,7 @@ import (
 // completes with observer.promotion=always.
 func TestRestartGate(t *testing.T) {
 	tier.Shard(t, "broker")
-	f := startMinimal(t, localkafka.Spec{Brokers: 3})
+	f := startMinimal(t, localtest.Spec{Brokers: 3})
 	f.Set("observer.broker.ids", "3")
 	f.Create("gated", []int32{1, 2, 3})
 	f.Write("gated", 10)

@@ -24,6 +24,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -41,7 +42,7 @@ const (
 func TestGuarantees(t *testing.T) {
 	tier.CI(t)
 	tier.Requires(t, link.Available())
-	f := start(t, localkafka.Spec{
+	f := start(t, localtest.Spec{
 		Brokers:    3,
 		Network:    link.To(3),
 		Properties: map[string]string{"offsets.topic.num.partitions": "1"},

@@ -14,15 +14,15 @@ import (
 
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
 // TestInspect verifies that real brokers respond as kafka.Client.Inspect assumes. Broker 2 is the observer.
 func TestInspect(t *testing.T) {
 	tier.Shard(t, "broker")
-	f := startMinimal(t, localkafka.Spec{
+	f := startMinimal(t, localtest.Spec{
 		Brokers: 2,
 		Properties: map[string]string{
 			"log.retention.check.interval.ms": "500",

@@ -12,12 +12,13 @@ import (
 
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
 func TestKRaft(t *testing.T) {
 	tier.Shard(t, "broker")
-	f := start(t, localkafka.Spec{
+	f := start(t, localtest.Spec{
 		Brokers:    5,
 		Racks:      map[int32]string{1: "east", 2: "east", 3: "west", 4: "west", 5: "north"},
 		Properties: map[string]string{"log.cleaner.backoff.ms": "500"},

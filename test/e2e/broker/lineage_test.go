@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/tier"
 )
@@ -31,7 +31,7 @@ func TestLineageWithZooKeeper(t *testing.T) {
 const lineageTopic = "orders"
 
 func testLineage(t *testing.T, mode versions.Mode) {
-	f := start(t, localkafka.Spec{
+	f := start(t, localtest.Spec{
 		Mode:       mode,
 		Brokers:    3,
 		Properties: map[string]string{"zookeeper.session.timeout.ms": "9000"},

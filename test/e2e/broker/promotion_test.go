@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 )
 
 // TestPromotedObserverLosesNothing kills a leader under load. It checks that the observer is promoted automatically,
@@ -19,7 +19,7 @@ func TestPromotedObserverLosesNothing(t *testing.T) {
 		follower = 2
 		observer = 3
 	)
-	f := framework.StartMinimal(t, localkafka.Spec{Brokers: 3})
+	f := framework.StartMinimal(t, localtest.Spec{Brokers: 3})
 	f.Command(exit.Done, "demote", "3", "--yes")
 	f.Command(exit.Done, "policy", "on", "--yes")
 	f.Create(topic, []int32{leader, follower, observer}, "min.insync.replicas=2")

@@ -14,9 +14,9 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -27,7 +27,7 @@ func TestTruncationOnRequest(t *testing.T) {
 	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
 		t.Run(string(mode), func(t *testing.T) {
 			// With ZooKeeper, a restart needs a running broker to see that the old session has expired.
-			f := start(t, localkafka.Spec{Mode: mode, Brokers: 3})
+			f := start(t, localtest.Spec{Mode: mode, Brokers: 3})
 			f.Set("observer.broker.ids", "2")
 			l := divergeAcrossEpochs(f)
 			first := currentApproval(f, l)

@@ -25,6 +25,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -35,7 +36,7 @@ const racingPartitions = 60
 func TestRoutineWork(t *testing.T) {
 	tier.Shard(t, "broker")
 	tier.Requires(t, link.Available())
-	f := start(t, localkafka.Spec{
+	f := start(t, localtest.Spec{
 		Brokers: 4,
 		Network: link.To(4),
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},

@@ -22,8 +22,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/mounttest"
 	"observer-patch/test/framework/tier"
 )
@@ -31,7 +31,7 @@ import (
 // TestSavedRecordsSurvive checks that the saved files survive every operation that deletes the observer's replica.
 func TestSavedRecordsSurvive(t *testing.T) {
 	tier.Shard(t, "guard")
-	f := start(t, localkafka.Spec{
+	f := start(t, localtest.Spec{
 		Brokers: 2,
 		Properties: map[string]string{
 			"log.retention.check.interval.ms": "500",
@@ -157,7 +157,7 @@ func TestSavingUnderFaults(t *testing.T) {
 	disk := mounttest.Tmpfs(t, "32m")
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "node-3"), 0o755))
 	require.NoError(t, os.Symlink(disk, filepath.Join(dir, "node-3", "data")))
-	f := startIn(t, dir, localkafka.Spec{Brokers: 3})
+	f := startIn(t, dir, localtest.Spec{Brokers: 3})
 	f.Set("observer.broker.ids", "2,3")
 	f.Set(kafka.SavedMaxBytesKey, "1000000000") // Only the free disk space should limit the saved files.
 	unlisted := f.NewLedger("unlisted", 2)
@@ -233,7 +233,7 @@ func TestSavingUnderFaults(t *testing.T) {
 
 func TestSavingAcrossEpochs(t *testing.T) {
 	tier.Shard(t, "guard")
-	f := start(t, localkafka.Spec{Brokers: 2})
+	f := start(t, localtest.Spec{Brokers: 2})
 	f.Set("observer.broker.ids", "2")
 	l := divergeAcrossEpochs(f)
 

@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -25,7 +26,7 @@ func TestRollingUpgradeThroughTheProfiles(t *testing.T) {
 
 func rollThroughProfiles(t *testing.T, version string, mode versions.Mode) {
 	const observer = int32(3)
-	f := framework.StartVersion(t, version, localkafka.Spec{
+	f := framework.StartVersion(t, version, localtest.Spec{
 		Mode:      mode,
 		Brokers:   3,
 		Classpath: framework.Stock(t, version).Stock,

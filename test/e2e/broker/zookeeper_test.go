@@ -5,15 +5,15 @@ package broker
 import (
 	"testing"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
 func TestObserversWithZooKeeper(t *testing.T) {
 	tier.CI(t)
-	f := startMinimal(t, localkafka.Spec{
+	f := startMinimal(t, localtest.Spec{
 		Mode:    versions.ZK,
 		Brokers: 3,
 		Properties: map[string]string{

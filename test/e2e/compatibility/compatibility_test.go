@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -37,7 +37,7 @@ func startWatch(f framework.Fixture) {
 // to 4 are each in their own rack, and 4 is the observer. The dedicated controller survives.
 func TestLossOfTwoRacks(t *testing.T) {
 	tier.Shard(t, "integrations")
-	f := framework.StartMinimal(t, localkafka.Spec{
+	f := framework.StartMinimal(t, localtest.Spec{
 		Brokers:    4,
 		Properties: map[string]string{"default.replication.factor": "3"},
 	})

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -31,7 +32,7 @@ func TestInstall(t *testing.T) {
 	bundle := framework.Bundle(t, framework.Version)
 	home := filepath.Join(t.TempDir(), "kafka")
 	libs := filepath.Join(home, "libs")
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers:   1,
 		Classpath: framework.CopyStockJars(t, framework.Version, libs),
 		NodeJars:  map[int32]string{localkafka.FirstController: framework.StockJars},

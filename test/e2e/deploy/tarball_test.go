@@ -16,10 +16,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -48,7 +48,7 @@ func TestTarball(t *testing.T) {
 	classpath, err := filepath.Glob(filepath.Join(home, "libs", "*"))
 	require.NoError(t, err)
 	require.Len(t, classpath, len(stock))
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers:   1,
 		Voters:    1,
 		Classpath: classpath,

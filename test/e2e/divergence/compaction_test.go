@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/tier"
 )
@@ -27,7 +27,7 @@ const compacted = "compacted"
 // see that east's log has diverged. East must still stop fetching, and salvage must export its lost records.
 func TestLeaderWithACompactedCopy(t *testing.T) {
 	tier.Shard(t, "guard")
-	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}})
+	f := start(t, framework.ClusterDir(t), localtest.Spec{Properties: map[string]string{"log.cleaner.backoff.ms": "200"}})
 	f.Create(compacted, []int32{east, west}, "cleanup.policy=compact")
 	fallBehind(f, compacted)
 	loseEast(f, compacted)

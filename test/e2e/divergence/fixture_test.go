@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 )
 
 // The broker IDs. East leads every topic, and west is its observer. The bystander is in west's rack, and initially
@@ -45,7 +45,7 @@ func keys(prefix string, count int) []string {
 	return lo.Times(count, func(i int) string { return fmt.Sprint(prefix, "-", i) })
 }
 
-func start(t *testing.T, dir string, spec localkafka.Spec) framework.Fixture {
+func start(t *testing.T, dir string, spec localtest.Spec) framework.Fixture {
 	spec.Brokers = 3
 	spec.Racks = map[int32]string{east: "east", west: "west", bystander: "west"}
 	maps.Copy(spec.Properties, framework.LedgerProperties(nil))

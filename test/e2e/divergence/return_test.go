@@ -18,9 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -59,7 +59,7 @@ const (
 
 func TestReturningReplica(t *testing.T) {
 	tier.Shard(t, "guard")
-	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{}})
+	f := start(t, framework.ClusterDir(t), localtest.Spec{Properties: map[string]string{}})
 
 	topics := []string{emptied}
 	for _, c := range returnCases {
@@ -112,7 +112,7 @@ func TestReturningReplica(t *testing.T) {
 func TestRecordsBelowTheNewLogStartAreSaved(t *testing.T) {
 	tier.Shard(t, "guard")
 	const topic = "emptied"
-	f := start(t, framework.ClusterDir(t), localkafka.Spec{Properties: map[string]string{}})
+	f := start(t, framework.ClusterDir(t), localtest.Spec{Properties: map[string]string{}})
 	f.Create(topic, []int32{east, west})
 	write(f, replicated, topic)
 	f.AwaitCommitted(west, topic, cut)

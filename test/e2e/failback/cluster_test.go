@@ -15,8 +15,8 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 )
 
 // A producer keeps writing to the topic orders. The topic idle gets its records before the incident.
@@ -36,7 +36,7 @@ type cluster struct {
 }
 
 // start returns a protected cluster with one broker in each of the four given racks.
-func start(t *testing.T, spec localkafka.Spec, racks string, observers ...int32) *cluster {
+func start(t *testing.T, spec localtest.Spec, racks string, observers ...int32) *cluster {
 	spec.Brokers, spec.KafkaDefaults, spec.Racks = len(brokers), true, map[int32]string{}
 	spec.Properties = map[string]string{"min.insync.replicas": "2"}
 	for i, rack := range strings.Fields(racks) {

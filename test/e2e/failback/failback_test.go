@@ -25,6 +25,7 @@ import (
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/kafkatest"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -32,7 +33,7 @@ import (
 // replicas both before and after the failover.
 func TestTwoOfThreeZonesAreLost(t *testing.T) {
 	tier.Shard(t, "failback")
-	c := start(t, localkafka.Spec{Mode: versions.KRaft, Controllers: 3}, "a b c d", 4)
+	c := start(t, localtest.Spec{Mode: versions.KRaft, Controllers: 3}, "a b c d", 4)
 	c.Kill(1, 2, 101, 102, 103)
 
 	var recovered recoverycmd.QuorumOutcome
@@ -78,7 +79,7 @@ func TestHalfOfTheOldSiteIsBack(t *testing.T) {
 	tier.Shard(t, "failback")
 	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
 		t.Run(string(mode), func(t *testing.T) {
-			c := start(t, localkafka.Spec{Mode: mode, First: 4}, "east east west west", 3, 4)
+			c := start(t, localtest.Spec{Mode: mode, First: 4}, "east east west west", 3, 4)
 			c.Create("ahead", []int32{2, 1, 3})
 			c.Stop(3)
 			c.writeSequence("ahead", 5)
@@ -105,7 +106,7 @@ func TestHalfOfTheOldSiteIsBack(t *testing.T) {
 func TestLinkReturnsBeforeTheElections(t *testing.T) {
 	tier.Shard(t, "failback")
 	tier.Requires(t, link.Available())
-	c := start(t, localkafka.Spec{Mode: versions.KRaft, Network: link.To(1, 2, 3)}, "a b c d", 4)
+	c := start(t, localtest.Spec{Mode: versions.KRaft, Network: link.To(1, 2, 3)}, "a b c d", 4)
 	require.NoError(t, link.Of(c.Cluster).SetCut(link.CutAll))
 
 	settings := kafka.Settings{Bootstrap: []string{c.Cluster.Node(4).Addr()}, Timeouts: kafkatest.Patient}
@@ -132,7 +133,7 @@ func TestLinkReturnsBeforeTheElections(t *testing.T) {
 // records once the failover has lowered min.insync.replicas, without waiting for another write.
 func TestSoleSurvivorServesAnIdlePartition(t *testing.T) {
 	tier.Shard(t, "failback")
-	c := start(t, localkafka.Spec{Mode: versions.KRaft}, "a b c d", 4)
+	c := start(t, localtest.Spec{Mode: versions.KRaft}, "a b c d", 4)
 	c.Stop(4)
 	c.Kill(1, 2, 3)
 	c.RewindCheckpoint(4, idle, idleRecords, 0)

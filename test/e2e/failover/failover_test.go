@@ -18,10 +18,10 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cli/observerctl/recoverycmd"
 	"observer-patch/internal/cluster/status"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -289,7 +289,7 @@ func TestFullReplicasReturnEmpty(t *testing.T) {
 func TestNobodyFetches(t *testing.T) {
 	tier.Shard(t, "failover")
 	tier.Requires(t, link.Available())
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers:    4,
 		Network:    link.To(1),
 		Properties: map[string]string{"replica.lag.time.max.ms": fmt.Sprint(framework.Patience.Milliseconds())},

@@ -19,6 +19,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -28,7 +29,7 @@ var fencedFailover = []string{"failover", "--to", "west", "--fenced", "--yes"}
 // truncation. A leader that stops under load has records that its successor lacks, and must drop them to rejoin.
 func TestRollingRestartAfterAKilledFailover(t *testing.T) {
 	tier.Shard(t, "failover")
-	s := sites{Fixture: framework.Start(t, localkafka.Spec{
+	s := sites{Fixture: framework.Start(t, localtest.Spec{
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 	})}

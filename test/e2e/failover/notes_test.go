@@ -9,10 +9,10 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/safety"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -22,7 +22,7 @@ func TestTheLargestNotes(t *testing.T) {
 	tier.Shard(t, "failover")
 	for mode, tooLarge := range map[versions.Mode]int{versions.KRaft: 6_200_000, versions.ZK: 780_000} {
 		t.Run(string(mode), func(t *testing.T) {
-			f := framework.StartVersion(t, framework.VersionFor(mode), localkafka.Spec{Mode: mode, Brokers: 1})
+			f := framework.StartVersion(t, framework.VersionFor(mode), localtest.Spec{Mode: mode, Brokers: 1})
 			client, err := kafka.Connect(kafka.Settings{Bootstrap: []string{f.Bootstrap()}, Timeouts: kafkatest.Patient}, nil)
 			require.NoError(t, err)
 			defer client.Close()

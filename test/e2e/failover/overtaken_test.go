@@ -14,12 +14,12 @@ import (
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/recovery"
 	"observer-patch/internal/recovery/failover"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/kafkatest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -41,7 +41,7 @@ func (i interrupter) Runner() *operate.Runner {
 
 func TestOldLeaderReturnsEmptyDuringAFailover(t *testing.T) {
 	tier.Shard(t, "failover")
-	spec := localkafka.Spec{Mode: versions.KRaft, Brokers: 2, Racks: map[int32]string{1: "east", 2: "west"}}
+	spec := localtest.Spec{Mode: versions.KRaft, Brokers: 2, Racks: map[int32]string{1: "east", 2: "west"}}
 	f := framework.StartVersion(t, framework.VersionFor(versions.KRaft), spec)
 	t.Chdir(t.TempDir())
 	f.Set("observer.racks", "west")

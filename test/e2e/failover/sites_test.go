@@ -12,10 +12,10 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -43,7 +43,7 @@ func startSites(t *testing.T, mode versions.Mode, version string) sites {
 	tier.Requires(t, link.Available())
 	mode = cmp.Or(mode, versions.KRaft)
 	version = cmp.Or(version, framework.VersionFor(mode))
-	spec := localkafka.Spec{
+	spec := localtest.Spec{
 		Mode:    mode,
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -18,7 +18,7 @@ import (
 // saves its extra records when it returns, but no consumer can have read them.
 func TestUncommittedRecordsRewindNoGroup(t *testing.T) {
 	tier.Shard(t, "failover")
-	s := sites{Fixture: framework.Start(t, localkafka.Spec{
+	s := sites{Fixture: framework.Start(t, localtest.Spec{
 		Brokers:       3,
 		KafkaDefaults: true,
 		Properties:    map[string]string{"min.insync.replicas": "1", "offsets.topic.num.partitions": "1"},

@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -63,7 +64,7 @@ func TestAControllerWhoseClockIsBehind(t *testing.T) {
 // A failover compares timestamps from several brokers, whether or not there is a lease.
 func TestStatusFindsABrokerWhoseClockIsBehind(t *testing.T) {
 	tier.Shard(t, "fencing")
-	f := framework.Start(t, localkafka.Spec{Brokers: 2, NodeEnv: map[int32][]string{2: clockBehind(t, 2*time.Second)}})
+	f := framework.Start(t, localtest.Spec{Brokers: 2, NodeEnv: map[int32][]string{2: clockBehind(t, 2*time.Second)}})
 
 	var report status.Report
 	f.CommandJSON(f, &report, "status")
@@ -92,7 +93,7 @@ func clockBehind(t *testing.T, by time.Duration) []string {
 // startUnderALease starts two sites with a lease and the topic orders. It also returns a probe that writes to the
 // topic.
 func startUnderALease(t *testing.T, controllerEnv []string) (framework.Fixture, *framework.Probe) {
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 		NodeEnv: map[int32][]string{localkafka.FirstController: controllerEnv},

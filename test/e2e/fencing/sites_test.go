@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -31,7 +31,7 @@ type sites struct{ framework.Fixture }
 func startSites(t *testing.T) sites {
 	tier.Requires(t, link.Available())
 
-	s := sites{framework.Start(t, localkafka.Spec{
+	s := sites{framework.Start(t, localtest.Spec{
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 		Network: link.To(1, 2),

@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -73,7 +74,7 @@ type ledger struct {
 
 func startCluster(t *testing.T, mode versions.Mode) *ledger {
 	tier.Requires(t, link.Available())
-	spec := localkafka.Spec{
+	spec := localtest.Spec{
 		Mode:          mode,
 		Brokers:       4,
 		Racks:         map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},

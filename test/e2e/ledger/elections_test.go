@@ -13,10 +13,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -74,7 +74,7 @@ func runElections(t *testing.T, mode versions.Mode) {
 
 func startElectingLedger(t *testing.T, mode versions.Mode) *electingLedger {
 	tier.Requires(t, link.Available())
-	spec := localkafka.Spec{
+	spec := localtest.Spec{
 		Mode: mode, Brokers: 3, First: west[0], Network: link.To(east...), KafkaDefaults: true,
 		Properties: map[string]string{
 			"min.insync.replicas":                   "2",

@@ -20,9 +20,9 @@ import (
 
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/kafka/auth/javaconf"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -117,7 +117,7 @@ func newLoginFixture(t *testing.T) *loginFixture {
 	require.NoError(t, err)
 	listeners := properties["listeners"]
 	delete(properties, "listeners") // the fixture adds its own
-	framework.StartMinimal(t, localkafka.Spec{
+	framework.StartMinimal(t, localtest.Spec{
 		Brokers:    1,
 		Voters:     1,
 		Classpath:  jars,

@@ -14,6 +14,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -21,7 +22,7 @@ import (
 func TestAfterAPromotion(t *testing.T) {
 	tier.Shard(t, "by-hand")
 	inBothModes(t, func(t *testing.T, mode versions.Mode) {
-		f := framework.StartMinimal(t, localkafka.Spec{Mode: mode, Brokers: 4})
+		f := framework.StartMinimal(t, localtest.Spec{Mode: mode, Brokers: 4})
 		f.Create("orders", []int32{1, 2, 3}, "min.insync.replicas=2")
 		f.Write("orders", 5)
 		f.Command(exit.Done, "protect", "--all", "--observer", "4", "--yes")

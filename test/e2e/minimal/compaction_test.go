@@ -12,6 +12,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/tier"
 )
@@ -21,8 +22,8 @@ import (
 // follower, the observer must still be able to change its role in other partitions, and must follow the leader later.
 func TestSilentLeaderOfACompactedTopic(t *testing.T) {
 	tier.Shard(t, "promotion")
-	spec := func(mode versions.Mode) localkafka.Spec {
-		return localkafka.Spec{Mode: mode, Brokers: 3, Properties: map[string]string{
+	spec := func(mode versions.Mode) localtest.Spec {
+		return localtest.Spec{Mode: mode, Brokers: 3, Properties: map[string]string{
 			"log.cleaner.backoff.ms":       "200",
 			"request.timeout.ms":           framework.Never,
 			"zookeeper.session.timeout.ms": framework.Never,

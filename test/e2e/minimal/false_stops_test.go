@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -49,7 +49,7 @@ func TestNoFalseStops(t *testing.T) {
 		}
 		t.Log("seed", seed)
 		s := &soak{
-			guardedCluster: newGuardedCluster(framework.StartMinimal(t, localkafka.Spec{
+			guardedCluster: newGuardedCluster(framework.StartMinimal(t, localtest.Spec{
 				Mode: mode, Brokers: 5, LogDirs: 2, Properties: map[string]string{"log.cleaner.backoff.ms": "500"},
 			})),
 			random: rand.New(rand.NewPCG(seed, 0)),

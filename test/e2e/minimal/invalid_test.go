@@ -7,9 +7,9 @@ import (
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/status"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -18,7 +18,7 @@ import (
 func TestUpgradeWithInvalidSettings(t *testing.T) {
 	tier.Shard(t, "promotion")
 	inBothProfiles(t, func(t *testing.T, mode versions.Mode, start starter) {
-		o := &operator{Fixture: start(localkafka.Spec{
+		o := &operator{Fixture: start(localtest.Spec{
 			Mode:     mode,
 			Brokers:  2,
 			Voters:   1,

@@ -16,6 +16,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -23,7 +24,7 @@ import (
 func TestRetentionAndReplacement(t *testing.T) {
 	tier.Shard(t, "by-hand")
 	inBothModes(t, func(t *testing.T, mode versions.Mode) {
-		f := framework.StartMinimal(t, localkafka.Spec{
+		f := framework.StartMinimal(t, localtest.Spec{
 			Mode:           mode,
 			Brokers:        5,
 			Properties:     map[string]string{"log.retention.check.interval.ms": "500", "log.initial.task.delay.ms": "0"},

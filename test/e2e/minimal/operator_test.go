@@ -23,6 +23,7 @@ import (
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/localtest"
 )
 
 // commandLine matches a command of observerctl or of Kafka. A comment at its end gives an exit code other than 0.
@@ -60,16 +61,16 @@ func inBothModes(t *testing.T, test func(*testing.T, versions.Mode)) {
 }
 
 // A starter starts a cluster with one profile.
-type starter func(localkafka.Spec) framework.Fixture
+type starter func(localtest.Spec) framework.Fixture
 
 // inBothProfiles is like inBothModes, with each profile in turn.
 func inBothProfiles(t *testing.T, test func(*testing.T, versions.Mode, starter)) {
 	inBothModes(t, func(t *testing.T, mode versions.Mode) {
 		t.Run("minimal", func(t *testing.T) {
-			test(t, mode, func(spec localkafka.Spec) framework.Fixture { return framework.StartMinimal(t, spec) })
+			test(t, mode, func(spec localtest.Spec) framework.Fixture { return framework.StartMinimal(t, spec) })
 		})
 		t.Run("full", func(t *testing.T) {
-			test(t, mode, func(spec localkafka.Spec) framework.Fixture {
+			test(t, mode, func(spec localtest.Spec) framework.Fixture {
 				return framework.StartVersion(t, framework.MinimalVersionFor(mode), spec)
 			})
 		})
@@ -77,15 +78,15 @@ func inBothProfiles(t *testing.T, test func(*testing.T, versions.Mode, starter))
 }
 
 // startControl starts a cluster without the patch.
-func startControl(t *testing.T, spec localkafka.Spec) framework.Fixture {
+func startControl(t *testing.T, spec localtest.Spec) framework.Fixture {
 	version := framework.MinimalVersionFor(spec.Mode)
 	spec.Classpath = framework.Stock(t, version).Stock
 	return framework.StartVersion(t, version, spec)
 }
 
 // usualCluster returns four brokers with Kafka's default settings, except for those that every production cluster sets.
-func usualCluster(mode versions.Mode) localkafka.Spec {
-	return localkafka.Spec{Mode: mode, Brokers: 4, KafkaDefaults: true, Properties: map[string]string{
+func usualCluster(mode versions.Mode) localtest.Spec {
+	return localtest.Spec{Mode: mode, Brokers: 4, KafkaDefaults: true, Properties: map[string]string{
 		"default.replication.factor": "3", "min.insync.replicas": "2", "num.partitions": "4",
 		"log.cleaner.dedupe.buffer.size": "4194304", // the default does not fit into the test's heaps
 	}}

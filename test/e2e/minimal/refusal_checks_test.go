@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/segment"
 )
 
@@ -31,8 +32,8 @@ type guardedCluster struct {
 	profile versions.Profile
 }
 
-func guardedSpec(mode versions.Mode) localkafka.Spec {
-	return localkafka.Spec{Mode: mode, Brokers: 5, First: 5, Properties: map[string]string{
+func guardedSpec(mode versions.Mode) localtest.Spec {
+	return localtest.Spec{Mode: mode, Brokers: 5, First: 5, Properties: map[string]string{
 		"log.cleaner.backoff.ms":                        "200",
 		"replica.high.watermark.checkpoint.interval.ms": "500",
 	}}

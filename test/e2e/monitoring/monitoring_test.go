@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -41,7 +41,7 @@ type monitored struct {
 func newMonitored(t *testing.T) *monitored {
 	dir := framework.ClusterDir(t)
 	watchAddr := reserveAddr(t)
-	spec := localkafka.Spec{
+	spec := localtest.Spec{
 		Brokers:      4,
 		Voters:       3,
 		Properties:   framework.LedgerProperties(nil),

@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -40,7 +41,7 @@ func TestReplaceEveryBroker(t *testing.T) {
 }
 
 func replaceEveryBroker(t *testing.T, mode versions.Mode) {
-	spec := localkafka.Spec{Mode: mode, Brokers: 8, Racks: map[int32]string{}}
+	spec := localtest.Spec{Mode: mode, Brokers: 8, Racks: map[int32]string{}}
 	for id := range int32(4) {
 		spec.Racks[id+5] = localkafka.Rack(id + 1)
 	}

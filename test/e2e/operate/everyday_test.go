@@ -17,6 +17,7 @@ import (
 	"observer-patch/internal/cluster/status"
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -24,7 +25,7 @@ import (
 // broker, an exhausted quota or lowered retention. Brokers 1 and 2 are full replicas, and broker 3 is an observer.
 func TestStatusOnOrdinaryDays(t *testing.T) {
 	tier.Shard(t, "operate")
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers:       3,
 		Controllers:   3,
 		KafkaDefaults: true,
@@ -70,7 +71,7 @@ func testStoppedController(o operator, _ string) {
 // controller, and that it does once a majority is frozen.
 func TestFrozenController(t *testing.T) {
 	tier.Shard(t, "operate")
-	o := operator{framework.StartMinimal(t, localkafka.Spec{Brokers: 2, Controllers: 3, KafkaDefaults: true})}
+	o := operator{framework.StartMinimal(t, localtest.Spec{Brokers: 2, Controllers: 3, KafkaDefaults: true})}
 	o.Create("orders", []int32{1, 2})
 	active, err := o.Cluster.ActiveController(o.Context())
 	require.NoError(o, err)

@@ -14,13 +14,14 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/recovery/diagnosis"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
 // TestFinalizedUpgrade finalizes an upgrade although status has warned, and repairs the result as status advises.
 func TestFinalizedUpgrade(t *testing.T) {
 	tier.Shard(t, "operate")
-	o := operator{framework.StartVersion(t, "4.1.0", localkafka.Spec{
+	o := operator{framework.StartVersion(t, "4.1.0", localtest.Spec{
 		Brokers:        3,
 		FormatArgs:     []string{"--release-version", "3.9"},
 		NodeProperties: map[int32]map[string]string{localkafka.FirstController: {"min.insync.replicas": "1"}},
@@ -49,7 +50,7 @@ func TestFinalizedUpgrade(t *testing.T) {
 // TestOnlyAPromotedObserverIsLeft loses the full replicas one after another, so that the observer is elected cleanly.
 func TestOnlyAPromotedObserverIsLeft(t *testing.T) {
 	tier.Shard(t, "operate")
-	o := operator{framework.Start(t, localkafka.Spec{Brokers: 4})}
+	o := operator{framework.Start(t, localtest.Spec{Brokers: 4})}
 	t.Chdir(t.TempDir())
 	o.Command(exit.Done, "demote", "4", "--yes")
 	o.Command(exit.Done, "policy", "on", "--yes")

@@ -16,9 +16,9 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/status"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 )
 
 // operator runs commands with no more than the documented ACLs, on a cluster of four racks.
@@ -27,7 +27,7 @@ type operator struct{ framework.Fixture }
 func newOperator(t *testing.T, mode versions.Mode) operator {
 	// Use KRaft's default session timeout of 9 s in both modes. Shorter sessions expire on a busy machine, which causes
 	// unplanned leader changes.
-	spec := localkafka.Spec{Mode: mode, Brokers: 4, Users: map[string]string{localkafka.Admin: "secret", "ops": "secret"}}
+	spec := localtest.Spec{Mode: mode, Brokers: 4, Users: map[string]string{localtest.Admin: "secret", "ops": "secret"}}
 	if mode == versions.ZK {
 		spec.First = 4 // the controller must survive the loss of brokers 1 and 2
 		spec.Properties = map[string]string{"zookeeper.session.timeout.ms": "9000"}

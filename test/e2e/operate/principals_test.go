@@ -20,6 +20,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -80,13 +81,13 @@ func principals() []principal {
 // TestNoResultClaimsMoreThanItsPrincipalCanSee runs each command that connects to a cluster, with a real authorizer.
 func TestNoResultClaimsMoreThanItsPrincipalCanSee(t *testing.T) {
 	tier.Shard(t, "principals")
-	users := map[string]string{localkafka.Admin: "secret"}
+	users := map[string]string{localtest.Admin: "secret"}
 	for _, p := range principals() {
 		users[p.name] = "secret"
 	}
 
 	for _, mode := range []versions.Mode{versions.KRaft, versions.ZK} {
-		spec := localkafka.Spec{Mode: mode, Brokers: 4, Users: users}
+		spec := localtest.Spec{Mode: mode, Brokers: 4, Users: users}
 		t.Run(string(mode)+"/minimal", func(t *testing.T) {
 			operator{framework.StartMinimal(t, spec)}.asEachPrincipal(func(o operator, p principal) {
 				o.checkReports(p)
@@ -108,7 +109,7 @@ func (o operator) asEachPrincipal(check func(operator, principal)) {
 }
 
 func (o operator) createTopicsAndACLs() {
-	admin := o.as(o.T, localkafka.Admin)
+	admin := o.as(o.T, localtest.Admin)
 	admin.Command(exit.Done, "demote", "4", "--yes")
 	for _, topic := range []string{"orders", "cards"} {
 		o.Create(topic, []int32{1, 2, 3, 4})

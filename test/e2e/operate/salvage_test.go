@@ -15,10 +15,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -35,7 +35,7 @@ func TestSalvageWithZooKeeper(t *testing.T) {
 }
 
 func startForSalvage(t *testing.T, mode versions.Mode) framework.Fixture {
-	return framework.Start(t, localkafka.Spec{
+	return framework.Start(t, localtest.Spec{
 		Mode:    mode,
 		Brokers: 2,
 		Properties: framework.LedgerProperties(map[string]string{

@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -21,21 +21,21 @@ import (
 // to west and back, and checks how they are distributed over the brokers.
 func TestSecondSite(t *testing.T) {
 	tier.Shard(t, "layout")
-	f := startTwoSites(t, localkafka.Spec{})
+	f := startTwoSites(t, localtest.Spec{})
 	f.Subtest("a throttle below the write rate", copyTooSlowly)
 	f.Subtest("balanced leaders", changeSites)
 }
 
 func TestSecondSiteWithZooKeeper(t *testing.T) {
 	tier.Shard(t, "layout")
-	changeSites(startTwoSites(t, localkafka.Spec{
+	changeSites(startTwoSites(t, localtest.Spec{
 		Mode:       versions.ZK,
 		First:      4, // the controller must survive the loss of the east
 		Properties: map[string]string{"zookeeper.session.timeout.ms": "9000"},
 	}))
 }
 
-func startTwoSites(t *testing.T, spec localkafka.Spec) framework.Fixture {
+func startTwoSites(t *testing.T, spec localtest.Spec) framework.Fixture {
 	spec.Brokers = 4
 	spec.Racks = map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"}
 	f := framework.Start(t, spec)

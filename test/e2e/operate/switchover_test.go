@@ -10,9 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -23,7 +23,7 @@ const transactionsTopic = "__transaction_state"
 func TestSwitchoverUnderTransactions(t *testing.T) {
 	tier.Shard(t, "layout")
 	const partitions = 100
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers: 4,
 		Racks:   map[int32]string{1: "east", 2: "east", 3: "west", 4: "west"},
 	})
@@ -58,7 +58,7 @@ func TestSwitchoverUnderTransactions(t *testing.T) {
 func TestFormerCoordinator(t *testing.T) {
 	tier.Shard(t, "layout")
 	tier.Requires(t, link.Available())
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Brokers:   3,
 		Network:   link.To(1),
 		Classpath: framework.Stock(t, framework.Version).Stock,

@@ -29,6 +29,7 @@ import (
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -81,7 +82,7 @@ func start(t *testing.T, l layout) *sites {
 	if l.keepsRunning {
 		s.replicas = []int32{1, 2, 3}
 	}
-	spec := localkafka.Spec{
+	spec := localtest.Spec{
 		Brokers:       len(s.replicas),
 		Controllers:   l.controllers,
 		DynamicQuorum: l.dynamic,

@@ -14,9 +14,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 )
 
 // The brokers of each site. Those in the west are observers, except during a switchover.
@@ -44,7 +44,7 @@ type cluster struct {
 }
 
 func startCluster(t *testing.T, mode versions.Mode) cluster {
-	spec := localkafka.Spec{
+	spec := localtest.Spec{
 		Mode:          mode,
 		Brokers:       len(east) + len(west),
 		Racks:         map[int32]string{1: "east", 2: "east", 3: "east", 4: "west", 5: "west"},

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 )
 
@@ -30,7 +30,7 @@ func TestRollingRestartWithZooKeeper(t *testing.T) {
 		topic    = "orders"
 		observer = 4
 	)
-	f := framework.Start(t, localkafka.Spec{
+	f := framework.Start(t, localtest.Spec{
 		Mode:          versions.ZK,
 		Brokers:       4,
 		KafkaDefaults: true,

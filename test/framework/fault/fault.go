@@ -18,6 +18,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/history"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/segment"
 )
 
@@ -32,10 +33,10 @@ type Fault struct {
 	heal   action
 }
 
-type action func(context.Context, *localkafka.Cluster, *localkafka.Node) error
+type action func(context.Context, *localtest.Cluster, *localkafka.Node) error
 
 // Inject applies the fault. It fails if a target is stopped or paused.
-func (f Fault) Inject(ctx context.Context, c *localkafka.Cluster) error {
+func (f Fault) Inject(ctx context.Context, c *localtest.Cluster) error {
 	for _, id := range f.Nodes {
 		if n := c.Node(id); n == nil || !n.Responsive() {
 			return fmt.Errorf("%s: node %d is not running", f.Name, id)
@@ -45,9 +46,9 @@ func (f Fault) Inject(ctx context.Context, c *localkafka.Cluster) error {
 }
 
 // Heal reverts the fault and waits for restarted nodes to become ready.
-func (f Fault) Heal(ctx context.Context, c *localkafka.Cluster) error { return f.each(ctx, c, f.heal) }
+func (f Fault) Heal(ctx context.Context, c *localtest.Cluster) error { return f.each(ctx, c, f.heal) }
 
-func (f Fault) each(ctx context.Context, c *localkafka.Cluster, do action) error {
+func (f Fault) each(ctx context.Context, c *localtest.Cluster, do action) error {
 	var g errgroup.Group
 	for _, id := range f.Nodes {
 		g.Go(func() error { return do(ctx, c, c.Node(id)) })
@@ -55,9 +56,9 @@ func (f Fault) each(ctx context.Context, c *localkafka.Cluster, do action) error
 	return g.Wait()
 }
 
-func kill(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Kill() }
+func kill(_ context.Context, _ *localtest.Cluster, n *localkafka.Node) error { return n.Kill() }
 
-func restart(ctx context.Context, c *localkafka.Cluster, n *localkafka.Node) error {
+func restart(ctx context.Context, c *localtest.Cluster, n *localkafka.Node) error {
 	if err := c.Restart(ctx, n.ID); err != nil {
 		return err
 	}
@@ -70,7 +71,7 @@ func restart(ctx context.Context, c *localkafka.Cluster, n *localkafka.Node) err
 // awaitZooKeeperSessions waits until every live broker can read from ZooKeeper. It tests this with
 // DescribeClientQuotas, because ZooKeeper stores the quotas. An open port is not enough: ZooKeeper accepts connections
 // before it is ready, and a broker that connects too early can hang until its session expires.
-func awaitZooKeeperSessions(ctx context.Context, c *localkafka.Cluster) error {
+func awaitZooKeeperSessions(ctx context.Context, c *localtest.Cluster) error {
 	return c.Await(ctx, time.Minute, "the brokers have ZooKeeper sessions", func(ctx context.Context) error {
 		for _, id := range c.LiveBrokers() {
 			response, err := c.RequestBroker(ctx, id, kmsg.NewPtrDescribeClientQuotasRequest())
@@ -97,7 +98,7 @@ func Stop(nodes ...int32) Fault {
 		Name:  "stop",
 		Nodes: nodes,
 		heal:  restart,
-		inject: func(ctx context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
+		inject: func(ctx context.Context, _ *localtest.Cluster, n *localkafka.Node) error {
 			ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 			defer cancel()
 			if err := n.Stop(ctx); err != nil {
@@ -113,8 +114,8 @@ func Pause(nodes ...int32) Fault {
 	return Fault{
 		Name:   history.PauseFault,
 		Nodes:  nodes,
-		inject: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Pause() },
-		heal:   func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error { return n.Resume() },
+		inject: func(_ context.Context, _ *localtest.Cluster, n *localkafka.Node) error { return n.Pause() },
+		heal:   func(_ context.Context, _ *localtest.Cluster, n *localkafka.Node) error { return n.Resume() },
 	}
 }
 
@@ -127,7 +128,7 @@ func PowerLossIn(topics string, nodes ...int32) Fault {
 		Name:  "power loss",
 		Nodes: nodes,
 		heal:  restart,
-		inject: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
+		inject: func(_ context.Context, _ *localtest.Cluster, n *localkafka.Node) error {
 			return errors.Join(n.Kill(), truncateLogs(n.DataDir(), topics))
 		},
 	}
@@ -184,7 +185,7 @@ func ReplaceDisk(nodes ...int32) Fault {
 		Name:  "disk replaced",
 		Nodes: nodes,
 		heal:  restart,
-		inject: func(_ context.Context, c *localkafka.Cluster, n *localkafka.Node) error {
+		inject: func(_ context.Context, c *localtest.Cluster, n *localkafka.Node) error {
 			return errors.Join(n.Kill(), c.ReplaceDisk(n.ID))
 		},
 	}
@@ -197,10 +198,10 @@ func FailLogDir(node int32, dir string) Fault {
 	return Fault{
 		Name:  "log directory failure",
 		Nodes: []int32{node},
-		inject: func(context.Context, *localkafka.Cluster, *localkafka.Node) error {
+		inject: func(context.Context, *localtest.Cluster, *localkafka.Node) error {
 			return errors.Join(os.Rename(dir, moved), os.WriteFile(dir, nil, 0o644))
 		},
-		heal: func(ctx context.Context, c *localkafka.Cluster, n *localkafka.Node) error {
+		heal: func(ctx context.Context, c *localtest.Cluster, n *localkafka.Node) error {
 			if err := errors.Join(n.Kill(), os.Remove(dir), os.Rename(moved, dir)); err != nil {
 				return err
 			}
@@ -217,10 +218,10 @@ func Cut(kinds link.Cut, nodes ...int32) Fault {
 	return Fault{
 		Name:  history.CutFault,
 		Nodes: nodes,
-		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+		inject: func(_ context.Context, c *localtest.Cluster, _ *localkafka.Node) error {
 			return link.Of(c).SetCut(kinds)
 		},
-		heal: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+		heal: func(_ context.Context, c *localtest.Cluster, _ *localkafka.Node) error {
 			return link.Of(c).SetCut(link.CutNothing)
 		},
 	}
@@ -231,10 +232,10 @@ func LimitBandwidth(node int32, bits int) Fault {
 	return Fault{
 		Name:  "slow link",
 		Nodes: []int32{node},
-		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+		inject: func(_ context.Context, c *localtest.Cluster, _ *localkafka.Node) error {
 			return link.Of(c).SetBandwidth(bits)
 		},
-		heal: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+		heal: func(_ context.Context, c *localtest.Cluster, _ *localkafka.Node) error {
 			return link.Of(c).SetBandwidth(0)
 		},
 	}
@@ -245,10 +246,10 @@ func AddLatency(node int32, oneWay time.Duration) Fault {
 	return Fault{
 		Name:  "distance",
 		Nodes: []int32{node},
-		inject: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+		inject: func(_ context.Context, c *localtest.Cluster, _ *localkafka.Node) error {
 			return link.Of(c).SetLatency(oneWay)
 		},
-		heal: func(_ context.Context, c *localkafka.Cluster, _ *localkafka.Node) error {
+		heal: func(_ context.Context, c *localtest.Cluster, _ *localkafka.Node) error {
 			return link.Of(c).SetLatency(0)
 		},
 	}
@@ -259,10 +260,10 @@ func CorruptFile(kind string, good string, nodes ...int32) Fault {
 	return Fault{
 		Name:  "text file: " + kind,
 		Nodes: nodes,
-		inject: func(ctx context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
+		inject: func(ctx context.Context, _ *localtest.Cluster, n *localkafka.Node) error {
 			return corruptors[kind](ctx, n.IDsPath(), []byte(good))
 		},
-		heal: func(_ context.Context, _ *localkafka.Cluster, n *localkafka.Node) error {
+		heal: func(_ context.Context, _ *localtest.Cluster, n *localkafka.Node) error {
 			return rewrite(n.IDsPath(), []byte(good))
 		},
 	}

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"observer-patch/internal/localkafka"
+	"observer-patch/test/framework/localtest"
 )
 
 // Link is a simulated network link between the host and a network namespace. Some nodes of a cluster run in the
@@ -65,8 +66,8 @@ const (
 	CutAll         = CutInbound | CutOutbound | CutControllers
 )
 
-// To returns a link for [localkafka.Spec.Network], with the given nodes behind it. Without nodes, it returns nil.
-func To(nodes ...int32) localkafka.Network {
+// To returns a link for [localtest.Spec.Network], with the given nodes behind it. Without nodes, it returns nil.
+func To(nodes ...int32) localtest.Network {
 	if len(nodes) == 0 {
 		return nil
 	}
@@ -74,7 +75,7 @@ func To(nodes ...int32) localkafka.Network {
 }
 
 // Of returns the link of a cluster. If it has none, the result is nil, and only [Link.DialLocally] succeeds.
-func Of(c *localkafka.Cluster) *Link {
+func Of(c *localtest.Cluster) *Link {
 	l, _ := c.Spec.Network.(*Link)
 	return l
 }
@@ -199,7 +200,7 @@ func (l *Link) kindOf(packet []byte) Cut {
 	return CutOutbound
 }
 
-// Attach implements [localkafka.Network].
+// Attach implements [localtest.Network].
 func (l *Link) Attach(n *localkafka.Node) (host string, prefix []string) {
 	behind := slices.Contains(l.Nodes, n.ID)
 	switch {

@@ -21,10 +21,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/segment"
 	"observer-patch/test/robustness/drill"
 )
@@ -32,7 +32,7 @@ import (
 // realCluster implements drill.Cluster on broker processes.
 type realCluster struct {
 	t       *testing.T
-	cluster *localkafka.Cluster
+	cluster *localtest.Cluster
 	layout  drill.Layout
 	voters  []int32
 	cut     drill.Cut

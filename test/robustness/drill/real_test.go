@@ -21,6 +21,7 @@ import (
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/tier"
 	"observer-patch/test/robustness/drill"
 )
@@ -114,7 +115,7 @@ func TestRealBrokers(t *testing.T) {
 func startCluster(
 	t *testing.T, launcher framework.Launcher, layout drill.Layout, properties map[string]string,
 ) *realCluster {
-	spec := localkafka.Spec{
+	spec := localtest.Spec{
 		Mode:          versions.KRaft,
 		Brokers:       len(layout.Racks),
 		LogDirs:       layout.LogDirs,

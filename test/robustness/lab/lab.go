@@ -18,6 +18,7 @@ import (
 	"observer-patch/test/evidence"
 	"observer-patch/test/framework"
 	"observer-patch/test/framework/link"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/robustness/scenario"
 )
 
@@ -70,8 +71,8 @@ func Run(ctx context.Context, s scenario.Scenario, p scenario.Plan, opt Options)
 	return run, nil
 }
 
-func clusterSpec(p scenario.Plan, next []string) localkafka.Spec {
-	spec := localkafka.Spec{
+func clusterSpec(p scenario.Plan, next []string) localtest.Spec {
+	spec := localtest.Spec{
 		Mode:        p.Mode,
 		Brokers:     p.Brokers,
 		Controllers: p.Controllers,
@@ -97,7 +98,7 @@ func clusterSpec(p scenario.Plan, next []string) localkafka.Spec {
 // Digests returns the hex SHA-256 of each patched jar by file name.
 func Digests(d localkafka.Distribution) (map[string]string, error) {
 	out := map[string]string{}
-	for _, path := range d.PatchedJars() {
+	for _, path := range localtest.PatchedJars(d) {
 		data, err := os.ReadFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("patched jar: %w", err)

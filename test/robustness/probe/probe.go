@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/localtest"
 )
 
 // Special replica IDs of ListOffsets. A consumer gets the leader's high watermark; the debugging ID gets any
@@ -24,7 +24,7 @@ const (
 )
 
 // Metadata returns a view of the topics, without offsets, from any live broker.
-func Metadata(ctx context.Context, c *localkafka.Cluster, topics ...string) (history.View, error) {
+func Metadata(ctx context.Context, c *localtest.Cluster, topics ...string) (history.View, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	for _, name := range topics {
 		t := kmsg.NewMetadataRequestTopic()
@@ -66,7 +66,7 @@ func Metadata(ctx context.Context, c *localkafka.Cluster, topics ...string) (his
 // Sample takes one [history.View], reading high watermarks from the leaders in last. now supplies the run's clock. It
 // fails only if metadata is unavailable.
 func Sample(
-	ctx context.Context, c *localkafka.Cluster, now func() float64, last history.View, topics ...string,
+	ctx context.Context, c *localtest.Cluster, now func() float64, last history.View, topics ...string,
 ) (history.View, error) {
 	from := now()
 	watermarks := highWatermarks(ctx, c, last.Partitions)
@@ -100,7 +100,7 @@ func Sample(
 }
 
 // highWatermarks returns the high watermark of each partition whose leader is running.
-func highWatermarks(ctx context.Context, c *localkafka.Cluster, partitions []history.Partition) map[key]int64 {
+func highWatermarks(ctx context.Context, c *localtest.Cluster, partitions []history.Partition) map[key]int64 {
 	watermarks := map[key]int64{}
 	for _, p := range partitions {
 		if p.Leader >= 0 && slices.Contains(c.LiveBrokers(), p.Leader) {
@@ -111,7 +111,7 @@ func highWatermarks(ctx context.Context, c *localkafka.Cluster, partitions []his
 }
 
 // logEnds returns the log end offsets by broker. It queries all live brokers concurrently.
-func logEnds(ctx context.Context, c *localkafka.Cluster, partitions []history.Partition) map[int32]map[key]int64 {
+func logEnds(ctx context.Context, c *localtest.Cluster, partitions []history.Partition) map[int32]map[key]int64 {
 	ends := map[int32]map[key]int64{}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -134,7 +134,7 @@ type key struct {
 
 // listOffsets lists the latest offsets on broker using the given replica ID. Partitions with errors are omitted.
 func listOffsets(
-	ctx context.Context, c *localkafka.Cluster, broker, replica int32, parts []history.Partition,
+	ctx context.Context, c *localtest.Cluster, broker, replica int32, parts []history.Partition,
 ) map[key]int64 {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = replica

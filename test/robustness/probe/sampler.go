@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/localtest"
 )
 
 // Sampler periodically records the leaders, ISRs and offsets of some topics as a [history.View].
@@ -23,7 +23,7 @@ type Sampler struct {
 const Interval = 200 * time.Millisecond
 
 // Start samples the topics into rec until Stop is called. Failed samples are dropped.
-func Start(ctx context.Context, c *localkafka.Cluster, rec *history.Recorder, topics ...string) *Sampler {
+func Start(ctx context.Context, c *localtest.Cluster, rec *history.Recorder, topics ...string) *Sampler {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &Sampler{topics: topics, stop: cancel, done: make(chan struct{})}
 	go func() {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/traffic"
 	"observer-patch/test/robustness/probe"
@@ -20,7 +20,7 @@ import (
 const failureMark = "run-failed"
 
 // Execute runs the scenario on the fresh cluster c. Errors are recorded in the history, where they fail the verdict.
-func (s Scenario) Execute(ctx context.Context, p Plan, c *localkafka.Cluster, rec *history.Recorder, log *slog.Logger) {
+func (s Scenario) Execute(ctx context.Context, p Plan, c *localtest.Cluster, rec *history.Recorder, log *slog.Logger) {
 	timeout := cmp.Or(s.Timeout, 10*time.Minute) + time.Duration(p.Seconds)*time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -11,9 +11,9 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/localkafka"
 	"observer-patch/test/framework/fault"
 	"observer-patch/test/framework/history"
+	"observer-patch/test/framework/localtest"
 	"observer-patch/test/framework/traffic"
 	"observer-patch/test/robustness/probe"
 )
@@ -22,7 +22,7 @@ import (
 // run on error, so they must be called from the scenario's goroutine.
 type Lab struct {
 	Plan    Plan
-	Cluster *localkafka.Cluster
+	Cluster *localtest.Cluster
 	Rec     *history.Recorder
 	Log     *slog.Logger
 
@@ -101,7 +101,7 @@ func (l *Lab) Heal(f fault.Fault) { l.phase(history.Heal, f, f.Heal) }
 // Start starts nodes that were killed, and waits until they are ready. The history records the end of that fault.
 func (l *Lab) Start(nodes ...int32) { l.Heal(fault.Kill(nodes...)) }
 
-func (l *Lab) phase(phase string, f fault.Fault, do func(context.Context, *localkafka.Cluster) error) {
+func (l *Lab) phase(phase string, f fault.Fault, do func(context.Context, *localtest.Cluster) error) {
 	l.Log.Info(phase, "fault", f.Name, "nodes", f.Nodes)
 	began := l.Rec.Now()
 	l.must(do(l.ctx, l.Cluster))

@@ -9,6 +9,7 @@ import (
 	"observer-patch/internal/localkafka"
 	"observer-patch/internal/upstream/versions"
 	"observer-patch/test/framework/fault"
+	"observer-patch/test/framework/localtest"
 )
 
 // migrationScenario migrates a cluster from ZooKeeper to KRaft (KIP-866), and checks that observers keep working.
@@ -31,7 +32,7 @@ func migrationScenario() Scenario {
 		},
 		Timeout: 15 * time.Minute,
 		Run: func(l *Lab) {
-			roll := func(phase localkafka.MigrationPhase, nodes ...int32) {
+			roll := func(phase localtest.MigrationPhase, nodes ...int32) {
 				for _, id := range nodes {
 					l.must(l.Cluster.SetMigrationPhase(id, phase))
 				}
@@ -48,10 +49,10 @@ func migrationScenario() Scenario {
 			}
 			l.StartLoad()
 			l.must(l.Cluster.StartMigration(l.ctx))
-			roll(localkafka.Migrating, l.Cluster.BrokerIDs()...)
+			roll(localtest.Migrating, l.Cluster.BrokerIDs()...)
 			l.awaitLogLine("to DUAL_WRITE state")
 			promoteAndDemote(dualWrite)
-			roll(localkafka.Migrated, append(l.Cluster.BrokerIDs(), localkafka.FirstController)...)
+			roll(localtest.Migrated, append(l.Cluster.BrokerIDs(), localkafka.FirstController)...)
 			l.Inject(fault.Kill(localkafka.ZooKeeperID))
 			promoteAndDemote(finalized)
 		},

@@ -1,4 +1,4 @@
-package localkafka
+package localtest
 
 import (
 	"fmt"
@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"slices"
 	"sync"
+
+	"observer-patch/internal/localkafka"
 )
 
 // StartClient launches a JVM with the nodes' logging configuration, and writes its output to logPath. args follow the
@@ -22,7 +24,7 @@ func (c *Cluster) StartClient(logPath string, classpath []string, args ...string
 func (c *Cluster) StartClientBeside(
 	node int32, logPath string, classpath []string, args ...string,
 ) (kill func(), err error) {
-	return c.startClient(c.byID[node].Beside(c.Spec.Java), logPath, classpath, args)
+	return c.startClient(c.Node(node).Beside(c.Spec.Java), logPath, classpath, args)
 }
 
 func (c *Cluster) startClient(java []string, logPath string, classpath, args []string) (kill func(), err error) {
@@ -31,11 +33,11 @@ func (c *Cluster) startClient(java []string, logPath string, classpath, args []s
 		return nil, fmt.Errorf("log of a client: %w", err)
 	}
 	defer log.Close() // the child has its own descriptor
-	line := slices.Concat(java, JVMFlags(nil), c.Nodes[0].RuntimeFlags(classpath), args)
+	line := slices.Concat(java, localkafka.JVMFlags(nil), c.Nodes[0].RuntimeFlags(classpath), args)
 	cmd := exec.Command(line[0], line[1:]...)
 	cmd.Stdout = log
 	cmd.Stderr = log
-	if err := c.spawner.start(cmd); err != nil {
+	if err := c.Spawn(cmd); err != nil {
 		return nil, fmt.Errorf("start a client: %w", err)
 	}
 	return sync.OnceFunc(func() {

@@ -1,4 +1,4 @@
-package localkafka
+package localtest
 
 import (
 	"context"

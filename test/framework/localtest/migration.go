@@ -1,8 +1,12 @@
-package localkafka
+package localtest
 
 import (
 	"context"
 	"errors"
+	"maps"
+	"strings"
+
+	"observer-patch/internal/localkafka"
 )
 
 // MigrationPhase is a node's configuration during a migration from ZooKeeper to KRaft (KIP-866).
@@ -21,28 +25,32 @@ func (c *Cluster) StartMigration(ctx context.Context) error {
 	if !c.Spec.Migratable {
 		return errors.New("the cluster has no controller to migrate to: set Spec.Migratable")
 	}
-	m, err := c.metadata(ctx, c.BrokerIDs()[0])
+	m, err := c.brokerMetadata(ctx)
 	if err != nil {
 		return err
 	}
 	c.ID = *m.ClusterID
-	if err := c.Format(ctx, FirstController); err != nil {
+	if err := c.Format(ctx, localkafka.FirstController, c.Spec.FormatArgs...); err != nil {
 		return err
 	}
-	return c.Restart(ctx, FirstController)
+	return c.Restart(ctx, localkafka.FirstController)
 }
 
 // SetMigrationPhase rewrites a node's configuration for its next start.
 func (c *Cluster) SetMigrationPhase(id int32, phase MigrationPhase) error {
-	c.byID[id].phase = phase
-	return c.writeFiles(c.byID[id])
+	return c.reconfigure(id, func() { c.phases[id] = phase })
 }
 
-// migrationProperties returns the additional properties of a node in the phase [Migrating].
-func (c *Cluster) migrationProperties(n *Node) map[string]string {
-	p := c.quorumProperties(n)
-	p["zookeeper.metadata.migration.enable"] = "true"
-	p["zookeeper.connect"] = c.byID[ZooKeeperID].Addr()
-	p["inter.broker.listener.name"] = "PLAINTEXT"
-	return p
+func (c *Cluster) adjustToPhase(n *localkafka.Node, p map[string]string) {
+	switch phase := c.phases[n.ID]; {
+	case phase == Migrating:
+		maps.Copy(p, c.QuorumProperties())
+		p["zookeeper.metadata.migration.enable"] = "true"
+		p["zookeeper.connect"] = c.Node(localkafka.ZooKeeperID).Addr()
+		p["inter.broker.listener.name"] = "PLAINTEXT"
+	case phase == Migrated && n.IsBroker():
+		maps.Copy(p, c.QuorumProperties())
+		p["node.id"], p["process.roles"] = p["broker.id"], "broker"
+		maps.DeleteFunc(p, func(key, _ string) bool { return key == "broker.id" || strings.HasPrefix(key, "zookeeper.") })
+	}
 }

@@ -1,0 +1,7 @@
+//go:build !linux
+
+package localkafka
+
+import "errors"
+
+func awaitStopped(int) error { return errors.ErrUnsupported }
