@@ -133,8 +133,8 @@ func (c *Candidate) Evaluate() {
 		}
 	}
 
-	built := slices.ContainsFunc(c.Targets, func(t Result) bool { return t.passed(Build) })
-	verified := slices.ContainsFunc(c.Targets, func(t Result) bool { return t.passed(Proof) })
+	built := slices.ContainsFunc(c.Targets, func(t Result) bool { return t.passed(Compile) })
+	verified := slices.ContainsFunc(c.Targets, func(t Result) bool { return t.passed(Verify) })
 	switch {
 	case len(c.Targets) == 0:
 		c.Status = Failed
@@ -163,7 +163,7 @@ func (c Candidate) lost() anchor.LostHunks {
 
 // Verified reports whether every target was built and verified.
 func (c Candidate) Verified() bool {
-	allVerified := lo.EveryBy(c.Targets, func(t Result) bool { return t.passed(Proof) })
+	allVerified := lo.EveryBy(c.Targets, func(t Result) bool { return t.passed(Verify) })
 	return c.Status == Passed && len(c.Targets) > 0 && allVerified
 }
 

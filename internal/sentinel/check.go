@@ -117,7 +117,7 @@ func (c *Checker) checkTarget(ctx context.Context, t versions.Target, tree *sour
 	defer b.Close()
 
 	b.Source = tree
-	for _, step := range []Step{Check, Generate, Build, Proof, Outputs, Whole} {
+	for _, step := range []Step{Check, Apply, Compile, Verify, Outputs, Whole} {
 		if !c.run(r, step, func() (string, error) { return c.advance(ctx, b, step) }) {
 			break
 		}
@@ -152,11 +152,11 @@ func (c *Checker) advance(ctx context.Context, b *pipeline.Build, step Step) (st
 			return "", err
 		}
 		return fmt.Sprintf("%d anchors", len(b.Plan.Matches)), nil
-	case Generate:
+	case Apply:
 		return "", b.Run(ctx, pipeline.Apply)
-	case Build:
+	case Compile:
 		return "", b.Run(ctx, pipeline.Compile)
-	case Proof:
+	case Verify:
 		if err := b.Run(ctx, pipeline.Bundle); err != nil {
 			return "", err
 		}

@@ -72,8 +72,8 @@ func (r Report) Text() string {
 // passedText maps each step to the phrase that a target's summary line shows if the step passed.
 var passedText = map[Step]string{
 	Check:   "the patch applies",
-	Build:   "built",
-	Proof:   "verified",
+	Compile: "built",
+	Verify:  "verified",
 	Outputs: "matches outputs.lock",
 	Whole:   "whole modules agree",
 }

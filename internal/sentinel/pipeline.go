@@ -20,7 +20,7 @@ func NewChecker(p *pipeline.Pipeline, steps []Step) *Checker {
 
 // DefaultJobs returns how many Kafka versions to check concurrently: one per CPU, or half as many if the steps compile.
 func DefaultJobs(steps []Step) int {
-	if slices.Contains(steps, Build) {
+	if slices.Contains(steps, Compile) {
 		return max(1, runtime.NumCPU()/2)
 	}
 	return runtime.NumCPU()
@@ -40,7 +40,7 @@ func Discover(ctx context.Context, p *pipeline.Pipeline, steps []Step, refs []st
 	}
 
 	// An unpublished candidate has no jars to compile against.
-	sourceSteps := lo.Without(steps, Build, Proof, Outputs, Whole)
+	sourceSteps := lo.Without(steps, Compile, Verify, Outputs, Whole)
 	d := &Discoverer{
 		Matrix:  p.Upstream.Matrix,
 		Catalog: p.Catalog,

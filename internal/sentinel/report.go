@@ -22,18 +22,18 @@ import (
 // Step is a separately reported part of checking a target.
 type Step string
 
-// The steps, in execution order.
+// The steps, in execution order. Those of a build are named after the stages of package pipeline. Users see the values.
 const (
 	// Source fetches the sources and verifies them against versions.lock.
 	Source Step = "source"
 	// Check requires every anchor to match exactly once.
 	Check Step = "check"
-	// Generate applies the hunks and renders the diff.
-	Generate Step = "generate"
-	// Build compiles the patched files and repacks the jars.
-	Build Step = "build"
-	// Proof verifies that the jars differ from the published jars only by the patch.
-	Proof Step = "proof"
+	// Apply applies the hunks and renders the diff.
+	Apply Step = "generate"
+	// Compile compiles the patched files and repacks the jars.
+	Compile Step = "build"
+	// Verify verifies that the jars differ from the published jars only by the patch.
+	Verify Step = "proof"
 	// Outputs compares diff and jars with outputs.lock.
 	Outputs Step = "outputs"
 	// Whole compiles whole modules and compares every class. It takes minutes.
@@ -42,7 +42,7 @@ const (
 
 // StepsUntil returns the steps up to and including last. An unknown step is an [errkind.Invalid] error.
 func StepsUntil(last Step) ([]Step, error) {
-	all := []Step{Source, Check, Generate, Build, Proof, Outputs, Whole}
+	all := []Step{Source, Check, Apply, Compile, Verify, Outputs, Whole}
 	position := slices.Index(all, last)
 	if position < 1 { // fetching the sources alone shows nothing about the patch
 		return nil, errkind.Invalid.Errorf("--until %q: expected one of %s", last, stepNames(all[1:]))

@@ -18,7 +18,7 @@ import (
 // candidates, which are Kafka versions or branches that are not yet supported.
 func sample() sentinel.Report {
 	steps := []sentinel.Step{
-		sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof, sentinel.Outputs,
+		sentinel.Source, sentinel.Check, sentinel.Apply, sentinel.Compile, sentinel.Verify, sentinel.Outputs,
 	}
 	mismatch := anchor.Mismatch{
 		Hook:       "lock-door",
@@ -44,9 +44,9 @@ func sample() sentinel.Report {
 	passed := target("4.1.0-kraft-full", "4.1.0",
 		step(sentinel.Source, sentinel.Passed, 0.25, ""),
 		step(sentinel.Check, sentinel.Passed, 0.05, "30 places"),
-		step(sentinel.Generate, sentinel.Passed, 0, ""),
-		step(sentinel.Build, sentinel.Passed, 9.5, ""),
-		step(sentinel.Proof, sentinel.Passed, 0, "compiler differences"),
+		step(sentinel.Apply, sentinel.Passed, 0, ""),
+		step(sentinel.Compile, sentinel.Passed, 9.5, ""),
+		step(sentinel.Verify, sentinel.Passed, 0, "compiler differences"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "4.1.0-kraft-full is not in outputs.lock"))
 	passed.Diff = strings.Repeat("a", 64)
 	passed.Level = "compiler differences"
@@ -57,9 +57,9 @@ func sample() sentinel.Report {
 		t := target(name, "4.2.0",
 			step(sentinel.Source, sentinel.Passed, 0.5, ""),
 			step(sentinel.Check, sentinel.Drifted, 0.1, "1 of 30 hook places were not found exactly once\n"+mismatch.String()),
-			step(sentinel.Generate, sentinel.Skipped, 0, "not reached: check"),
-			step(sentinel.Build, sentinel.Skipped, 0, "not reached: check"),
-			step(sentinel.Proof, sentinel.Skipped, 0, "not reached: check"),
+			step(sentinel.Apply, sentinel.Skipped, 0, "not reached: check"),
+			step(sentinel.Compile, sentinel.Skipped, 0, "not reached: check"),
+			step(sentinel.Verify, sentinel.Skipped, 0, "not reached: check"),
 			step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: check"))
 		t.Mismatches = []anchor.Mismatch{mismatch}
 		return t
@@ -67,16 +67,16 @@ func sample() sentinel.Report {
 	integrityFailed := target("4.3.0-kraft-full", "4.3.0",
 		step(sentinel.Source, sentinel.Passed, 0, ""),
 		step(sentinel.Check, sentinel.Passed, 0, ""),
-		step(sentinel.Generate, sentinel.Passed, 0, ""),
-		step(sentinel.Build, sentinel.Passed, 8, ""),
-		step(sentinel.Proof, sentinel.IntegrityFailed, 1, "class a.B differs"),
+		step(sentinel.Apply, sentinel.Passed, 0, ""),
+		step(sentinel.Compile, sentinel.Passed, 8, ""),
+		step(sentinel.Verify, sentinel.IntegrityFailed, 1, "class a.B differs"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: proof"))
 	failed := target("4.3.1-kraft-full", "4.3.1",
 		step(sentinel.Source, sentinel.Failed, 1, "mvn: no route to host | @all"),
 		step(sentinel.Check, sentinel.Skipped, 0, "not reached: source"),
-		step(sentinel.Generate, sentinel.Skipped, 0, "not reached: source"),
-		step(sentinel.Build, sentinel.Skipped, 0, "not reached: source"),
-		step(sentinel.Proof, sentinel.Skipped, 0, "not reached: source"),
+		step(sentinel.Apply, sentinel.Skipped, 0, "not reached: source"),
+		step(sentinel.Compile, sentinel.Skipped, 0, "not reached: source"),
+		step(sentinel.Verify, sentinel.Skipped, 0, "not reached: source"),
 		step(sentinel.Outputs, sentinel.Skipped, 0, "not reached: source"))
 	ahead := drifted("4.4.0-kraft-full")
 	next := sentinel.Candidate{
@@ -174,9 +174,9 @@ func TestReportErrKind(t *testing.T) {
 }
 
 func TestStepsUntil(t *testing.T) {
-	got, err := sentinel.StepsUntil(sentinel.Generate)
+	got, err := sentinel.StepsUntil(sentinel.Apply)
 	require.NoError(t, err)
-	assert.Equal(t, []sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Generate}, got)
+	assert.Equal(t, []sentinel.Step{sentinel.Source, sentinel.Check, sentinel.Apply}, got)
 
 	for _, last := range []sentinel.Step{"compile", sentinel.Source} {
 		_, err = sentinel.StepsUntil(last)

@@ -103,7 +103,7 @@ func TestRunContinuesAfterSourceError(t *testing.T) {
 func TestRunSkipsStepsAfterMismatch(t *testing.T) {
 	f := &farm{}
 	var got []sentinel.Result
-	err := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate, sentinel.Build, sentinel.Proof).CheckTargets(
+	err := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Apply, sentinel.Compile, sentinel.Verify).CheckTargets(
 		t.Context(), all(t, matrix("4.2.0")), func(r sentinel.Result) { got = append(got, r) })
 	require.NoError(t, err)
 	require.Len(t, got, 1)
@@ -167,7 +167,7 @@ func TestNewVersions(t *testing.T) {
 func TestDiscovererExplainsDrift(t *testing.T) {
 	f := &farm{}
 	m := matrix("4.0.0", "4.1.0")
-	c := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Generate)
+	c := f.checker(t, sentinel.Source, sentinel.Check, sentinel.Apply)
 	scout := &sentinel.Discoverer{
 		Matrix:  m,
 		Catalog: c.Pipeline.Catalog,

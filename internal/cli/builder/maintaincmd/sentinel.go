@@ -154,7 +154,7 @@ func (s *sentinelOptions) runMatrix(
 	n := 0
 	r.Targets, err = sentinel.Run(ctx, c, targets, jobs, func(t sentinel.Result) {
 		n++
-		if slices.Contains(steps, sentinel.Build) { // runs that build nothing are too short to need progress
+		if slices.Contains(steps, sentinel.Compile) { // runs that build nothing are too short to need progress
 			progress.Show(fmt.Sprintf("%d of %d: %s %s", n, len(targets), t.Target, t.Status()))
 		}
 	})

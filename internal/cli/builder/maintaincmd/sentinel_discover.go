@@ -37,7 +37,7 @@ check an unreleased branch or tag instead, without building it.`,
 		"branch or tag to check; repeatable")
 	f.StringVar(&d.src.GitURL, "git-url", "", "URL or path of Kafka's git repository")
 	f.BoolVar(&d.add, "add", false, "add the verified Kafka versions to the files in the --data directory")
-	d.addFlags(cmd, sentinel.Generate)
+	d.addFlags(cmd, sentinel.Apply)
 	return cmd
 }
 
@@ -47,7 +47,7 @@ func (d *discoverOptions) run(ctx context.Context, env *cmdutil.Env) error {
 		return err
 	}
 
-	canAdd := env.DataDir != "" && slices.Contains(steps, sentinel.Proof)
+	canAdd := env.DataDir != "" && slices.Contains(steps, sentinel.Verify)
 	if d.add && !canAdd {
 		return errkind.Invalid.Errorf(
 			"--add writes verified Kafka versions to the --data directory, so it needs --data . and --until proof")

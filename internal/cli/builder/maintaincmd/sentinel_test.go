@@ -76,7 +76,7 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 	assert.Equal(t, exit.Integrity, result.Code, result.Stderr)
 	target := readReport(t, out).Targets[0]
 	assert.NotEmpty(t, target.Level)
-	proof, ok := target.Step(sentinel.Proof)
+	proof, ok := target.Step(sentinel.Verify)
 	require.True(t, ok)
 	assert.Equal(t, sentinel.Passed, proof.Status)
 	outputs, ok := target.Step(sentinel.Outputs)
