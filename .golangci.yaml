@@ -44,7 +44,7 @@ linters:
     depguard:
       rules:
         base:
-          files: ["**/internal/errkind/**", "**/internal/safefs/**", "**/internal/stall/**", "**/internal/textutil/**", "!$test"]
+          files: ["**/internal/errkind/**", "**/internal/javaconf/**", "**/internal/safefs/**", "**/internal/stall/**", "**/internal/textutil/**", "!$test"]
           list-mode: lax
           deny: &layers
             - {pkg: observer-patch/internal, desc: see docs/maintain/architecture.md}
@@ -95,6 +95,7 @@ linters:
             - observer-patch/internal/upstream
             - observer-patch/internal/patch
             - observer-patch/internal/errkind
+            - observer-patch/internal/javaconf
             - observer-patch/internal/safefs
             - observer-patch/internal/stall
             - observer-patch/internal/textutil
@@ -121,6 +122,7 @@ linters:
             - observer-patch/internal/pipeline/bundle
             - observer-patch/internal/pipeline/proof
             - observer-patch/internal/errkind
+            - observer-patch/internal/javaconf
             - observer-patch/internal/safefs
             - observer-patch/internal/stall
             - observer-patch/internal/textutil
@@ -144,6 +146,7 @@ linters:
           allow:
             - observer-patch/internal/cluster
             - observer-patch/internal/errkind
+            - observer-patch/internal/javaconf
             - observer-patch/internal/safefs
             - observer-patch/internal/textutil
         recovery:
@@ -154,6 +157,7 @@ linters:
             - observer-patch/internal/recovery
             - observer-patch/internal/cluster
             - observer-patch/internal/errkind
+            - observer-patch/internal/javaconf
             - observer-patch/internal/safefs
             - observer-patch/internal/textutil
         demo:
@@ -166,6 +170,7 @@ linters:
             - observer-patch/internal/upstream
             - observer-patch/internal/cluster
             - observer-patch/internal/errkind
+            - observer-patch/internal/javaconf
             - observer-patch/internal/safefs
             - observer-patch/internal/textutil
         cli:

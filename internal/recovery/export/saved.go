@@ -16,9 +16,9 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/auth/javaconf"
 	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/javaconf"
 )
 
 const metaProperties = "meta.properties"

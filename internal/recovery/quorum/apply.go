@@ -15,7 +15,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"observer-patch/internal/cluster/kafka/auth/javaconf"
+	"observer-patch/internal/javaconf"
 	"observer-patch/internal/safefs"
 	"observer-patch/internal/safefs/outdir"
 )

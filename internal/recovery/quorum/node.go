@@ -16,8 +16,8 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/kafka/auth"
-	"observer-patch/internal/cluster/kafka/auth/javaconf"
 	"observer-patch/internal/errkind"
+	"observer-patch/internal/javaconf"
 	"observer-patch/internal/safefs"
 )
 

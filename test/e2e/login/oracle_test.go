@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cluster/kafka/auth/javaconf"
+	"observer-patch/internal/javaconf"
 )
 
 var (

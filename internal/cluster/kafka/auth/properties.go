@@ -12,7 +12,7 @@ import (
 	"github.com/samber/lo"
 	"golang.org/x/text/encoding/charmap"
 
-	"observer-patch/internal/cluster/kafka/auth/javaconf"
+	"observer-patch/internal/javaconf"
 	"observer-patch/internal/textutil"
 )
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"observer-patch/internal/cluster/kafka/auth/javaconf"
+	"observer-patch/internal/javaconf"
 )
 
 // variable matches ${provider:[path:]key} (KIP-297).

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"observer-patch/internal/cluster/kafka/auth/javaconf"
+	"observer-patch/internal/javaconf"
 )
 
 // The cases follow the documentation of java.util.Properties.load.
