@@ -1,6 +1,7 @@
 package javaconf_test
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -92,5 +93,21 @@ func TestJAASErrorsHaveTheirLine(t *testing.T) {
 		line, err := javaconf.CheckPlain(text)
 		assert.Equal(t, want, line, text)
 		assert.Equal(t, want > 0, err != nil, text)
+	}
+}
+
+func TestFormattedPropertiesAreReadBack(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	alphabet := []rune(" \t\n\r\\#=:ué𝄞")
+	for range 1000 {
+		value := make([]rune, random.IntN(8))
+		for i := range value {
+			value[i] = alphabet[random.IntN(len(alphabet))]
+		}
+		want := map[string]string{"a.b": string(value), "c": "d"}
+
+		got, err := ReadProperties([]byte(FormatProperties(want)))
+		require.NoError(t, err)
+		require.Equal(t, want, got)
 	}
 }

@@ -1,10 +1,12 @@
-// Package javaconf parses Java properties and JAAS configurations. Both hold secrets, so errors never quote the input.
-// `make suite NAME=e2e/login` compares the parsers with Java's on random input.
+// Package javaconf reads and writes Java properties, and parses JAAS configurations. Both hold secrets, so errors
+// never quote the input. `make suite NAME=e2e/login` compares the parsers with Java's on random input.
 package javaconf
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -114,4 +116,21 @@ func unescapeProperty(text string) (string, bool) {
 		return string(utf16.Decode(units))
 	})
 	return text, ok
+}
+
+// FormatProperties returns one line for each property, in the order of the keys. It escapes only the values.
+func FormatProperties(properties map[string]string) string {
+	var text strings.Builder
+	for _, key := range slices.Sorted(maps.Keys(properties)) {
+		text.WriteString(key + "=")
+		for i, unit := range utf16.Encode([]rune(properties[key])) {
+			if unit < ' ' || unit > '~' || unit == '\\' || unit == ' ' && i == 0 {
+				fmt.Fprintf(&text, `\u%04x`, unit)
+			} else {
+				text.WriteByte(byte(unit))
+			}
+		}
+		text.WriteByte('\n')
+	}
+	return text.String()
 }

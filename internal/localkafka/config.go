@@ -6,10 +6,9 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"unicode/utf16"
 
+	"observer-patch/internal/javaconf"
 	"observer-patch/internal/upstream/versions"
 )
 
@@ -81,31 +80,13 @@ appender.out.layout.type=PatternLayout
 appender.out.layout.pattern=[%d] %p %m (%c)%n
 `
 
-// escape encodes a value for java.util.Properties, which reads files as ISO 8859-1.
-func escape(value string) string {
-	var b strings.Builder
-	for _, unit := range utf16.Encode([]rune(value)) {
-		if unit < ' ' || unit > '~' || unit == '\\' {
-			fmt.Fprintf(&b, `\u%04x`, unit)
-		} else {
-			b.WriteByte(byte(unit))
-		}
-	}
-	return b.String()
-}
-
 // WriteConfig creates the node's directory with its server and logging configuration.
 func (c *Cluster) WriteConfig(n *Node) error {
 	if err := os.MkdirAll(n.DataDir(), 0o755); err != nil {
 		return fmt.Errorf("directory of node %d: %w", n.ID, err)
 	}
-	p := c.properties(n)
-	var b strings.Builder
-	for _, k := range slices.Sorted(maps.Keys(p)) {
-		fmt.Fprintf(&b, "%s=%s\n", k, escape(p[k]))
-	}
 	for name, text := range map[string]string{
-		"node.properties":   b.String(),
+		"node.properties":   javaconf.FormatProperties(c.properties(n)),
 		"log4j.properties":  log4j1,
 		"log4j2.properties": log4j2,
 	} {

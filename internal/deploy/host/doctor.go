@@ -14,6 +14,9 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/samber/lo"
+
+	"observer-patch/internal/javaconf"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/pipeline/bundle"
 	"observer-patch/internal/safefs"
@@ -375,12 +378,6 @@ func (r *Report) checkIDsFile(h *Home, name string) {
 	}
 }
 
-var (
-	controllerRole   = regexp.MustCompile(`(?m)^\s*process\.roles\s*=.*controller`)
-	zooKeeperAddress = regexp.MustCompile(`(?m)^\s*zookeeper\.connect\s*=\s*\S`)
-	observerProperty = regexp.MustCompile(`(?m)^\s*(observer\.[\w.-]*)`)
-)
-
 // checkConfigs reports properties files that set an observer.* key, or that use a controller mode (KRaft or ZooKeeper)
 // for which the jars are not patched.
 func (r *Report) checkConfigs(h *Home) {
@@ -405,13 +402,16 @@ func (r *Report) checkConfigs(h *Home) {
 			if err != nil {
 				continue // files with credentials are often unreadable
 			}
-			if key := observerProperty.FindSubmatch(text); key != nil && !r.Patch.Custom {
+			values, _ := javaconf.ReadProperties(text) // no node starts with a malformed file
+			isObserverKey := func(key string) bool { return strings.HasPrefix(key, "observer.") }
+			if key, found := lo.Find(slices.Sorted(maps.Keys(values)), isObserverKey); found && !r.Patch.Custom {
 				r.addFinding(Warning, "static-observer-config", "remove it, and use 'observerctl demote' or 'policy'",
-					"%s sets %s, which nodes ignore: observers are configured as cluster defaults", name, key[1])
+					"%s sets %s, which nodes ignore: observers are configured as cluster defaults", name,
+					textutil.Sanitize(key))
 			}
 
-			kraft := controllerRole.Match(text)
-			zooKeeper := zooKeeperAddress.Match(text) && e.Name() == "server.properties"
+			kraft := strings.Contains(values["process.roles"], "controller")
+			zooKeeper := values["zookeeper.connect"] != "" && e.Name() == "server.properties"
 			needsOtherMode := kraft && r.Patch.Mode == "zk" || zooKeeper && r.Patch.Mode == "kraft"
 			if needsOtherMode {
 				r.addFinding(Note, "other-mode", "if this file is in use, install a bundle built with --mode both",

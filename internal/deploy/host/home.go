@@ -268,7 +268,9 @@ func (h *Home) read(f *libFile) error {
 		}
 
 		text, err := j.Read(propertiesEntry)
-		f.patch = parsePatch(string(text))
+		if err == nil {
+			f.patch, err = parsePatch(text)
+		}
 		return err
 	})
 }

@@ -2,8 +2,8 @@ package host
 
 import (
 	"fmt"
-	"strings"
 
+	"observer-patch/internal/javaconf"
 	"observer-patch/internal/pipeline/bundle"
 )
 
@@ -50,15 +50,9 @@ func (p Patch) String() string {
 	return text
 }
 
-// parsePatch reads the key=value lines of META-INF/observer-patch.properties.
-func parsePatch(text string) *Patch {
-	v := map[string]string{}
-	for line := range strings.Lines(text) {
-		if key, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok && !strings.HasPrefix(key, "#") {
-			v[key] = value
-		}
-	}
-
+// parsePatch reads META-INF/observer-patch.properties.
+func parsePatch(text []byte) (*Patch, error) {
+	v, err := javaconf.ReadProperties(text)
 	return &Patch{
 		Custom:         v["patch"] == "foreign",
 		Generation:     v["generation"],
@@ -70,5 +64,5 @@ func parsePatch(text string) *Patch {
 		Extra:          v["extra.patches"],
 		Artifacts:      v["artifacts"],
 		BuiltElsewhere: v["built"] == "elsewhere",
-	}
+	}, err
 }

@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"fmt"
 	"maps"
 	"path"
 	"regexp"
@@ -11,6 +10,7 @@ import (
 	"github.com/package-url/packageurl-go"
 	"github.com/samber/lo"
 
+	"observer-patch/internal/javaconf"
 	"observer-patch/internal/jvm/jar"
 	"observer-patch/internal/upstream/versions"
 )
@@ -214,14 +214,9 @@ func declaredArtifacts(j jar.Reader) ([]Coordinates, error) {
 			return nil, err
 		}
 
-		values := map[string]string{}
-		for line := range strings.Lines(string(text)) {
-			key, value, _ := strings.Cut(line, "=")
-			values[strings.TrimSpace(key)] = strings.TrimSpace(value)
-		}
-
-		c, err := versions.ParseCoordinates(
-			fmt.Sprintf("%s:%s:%s", values["groupId"], values["artifactId"], values["version"]))
+		values, _ := javaconf.ReadProperties(text) // a malformed file declares nothing
+		value := func(key string) string { return strings.TrimSpace(values[key]) }
+		c, err := versions.ParseCoordinates(value("groupId") + ":" + value("artifactId") + ":" + value("version"))
 		if err == nil {
 			declared = append(declared, c)
 		}

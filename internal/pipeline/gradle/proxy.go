@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"net"
 	"net/netip"
 	"net/url"
@@ -14,7 +13,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf16"
+
+	"observer-patch/internal/javaconf"
 )
 
 // proxyProperties translates http_proxy and related environment variables, which Java ignores, into lines for
@@ -53,11 +53,11 @@ func proxyProperties(getenv func(string) string) (string, error) {
 	properties["http.nonProxyHosts"] = direct
 	properties["https.nonProxyHosts"] = direct
 	properties["socksNonProxyHosts"] = direct
-	var text strings.Builder
-	for _, key := range slices.Sorted(maps.Keys(properties)) {
-		fmt.Fprintf(&text, "systemProp.%s=%s\n", key, escapeProperty(properties[key]))
+	systemProperties := map[string]string{}
+	for key, value := range properties {
+		systemProperties["systemProp."+key] = value
 	}
-	return text.String(), nil
+	return javaconf.FormatProperties(systemProperties), nil
 }
 
 func addProxy(properties map[string]string, scheme string, proxy *url.URL) {
@@ -131,19 +131,6 @@ func wildcards(network netip.Prefix) []string {
 		patterns = append(patterns, pattern)
 	}
 	return patterns
-}
-
-// escapeProperty writes a value as java.util.Properties reads it.
-func escapeProperty(value string) string {
-	var text strings.Builder
-	for _, unit := range utf16.Encode([]rune(value)) {
-		if unit <= ' ' || unit > '~' || unit == '\\' {
-			fmt.Fprintf(&text, `\u%04x`, unit)
-		} else {
-			text.WriteByte(byte(unit))
-		}
-	}
-	return text.String()
 }
 
 // ownProxy matches a proxy in gradle.properties or in JVM options.
