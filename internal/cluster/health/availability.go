@@ -273,6 +273,3 @@ func AvailabilityOf(s *kafka.Snapshot) Availability {
 	}
 	return a
 }
-
-// Writable counts the partitions that are known to accept writes.
-func (a Availability) Writable() int { return a.Partitions - a.Failing - a.Unknown }

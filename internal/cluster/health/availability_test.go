@@ -429,7 +429,7 @@ unknown-0 replicas=1,2
 	s.Topic("unknown").MinISR.Known = false
 	got := health.AvailabilityOf(s)
 	assert.Equal(t, health.Availability{Partitions: 5, Failing: 2, Unknown: 1}, got)
-	assert.Equal(t, 2, got.Writable())
+	assert.Equal(t, 2, got.Partitions-got.Failing-got.Unknown)
 }
 
 // With observer.lease.ms, a leader accepts writes only while its lease is renewed. Once the controller quorum is lost,

@@ -4,17 +4,18 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/safety"
 )
 
 // Change is a planned update of the observer configuration.
@@ -180,48 +181,29 @@ func Pending(s *kafka.Snapshot, c Change) (partitions int, topics []string) {
 	return partitions, slices.Compact(topics)
 }
 
-const (
-	// PollInterval is the shortest pause between two polls.
-	PollInterval = 100 * time.Millisecond
-	pollBackoff  = 4 // the pause between polls, as a multiple of the last poll's duration
-)
-
 // Wait polls until the brokers and all ISRs reflect an applied change. It calls progress with the number of pending
 // partitions, or with 0 while the brokers have other lists. It returns ctx.Err() if ctx ends first.
 func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(left int)) error {
 	topics := c.topics
-	for {
-		start := time.Now()
+	return safety.Poll(ctx, func() (bool, error) {
 		now, err := client.Snapshot(ctx, topics...)
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
 		if gone, ok := errors.AsType[*kafka.NoTopicError](err); ok { // deleted in the meantime
 			topics = lo.Without(topics, gone.Topic)
-			continue
+			return false, nil
 		}
-		if err != nil {
-			return err
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return false, err
 		}
 
 		var left int
 		if now.Observers.Reflects(c.Updates) {
-			left, topics = Pending(now, c)
-			if left == 0 {
-				return nil
+			if left, topics = Pending(now, c); left == 0 {
+				return true, nil
 			}
 		}
 		progress(left)
-		if err := pauseAfterPoll(ctx, start); err != nil {
-			return err
-		}
-	}
-}
-
-// pauseAfterPoll waits before the next poll, given the start of the last one. It returns ctx.Err() if ctx ends first.
-func pauseAfterPoll(ctx context.Context, start time.Time) error {
-	kafka.Pause(ctx, max(PollInterval, pollBackoff*time.Since(start)))
-	return ctx.Err()
+		return false, nil
+	})
 }
 
 // Interruption replaces [context.Canceled] with a plain error, so that the caller can wrap it in a message that

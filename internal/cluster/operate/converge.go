@@ -50,9 +50,7 @@ func agreedSnapshot(ctx context.Context, client *kafka.Client) (*kafka.Snapshot,
 
 	wait, cancel := context.WithTimeout(ctx, propagationTimeout)
 	defer cancel()
-	for wait.Err() == nil && !brokersAgree(wait, client, s.Brokers, topics) {
-		kafka.Pause(wait, PollInterval)
-	}
+	_ = safety.Poll(wait, func() (bool, error) { return brokersAgree(wait, client, s.Brokers, topics), nil })
 	return client.Snapshot(ctx)
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
 )
@@ -122,19 +123,18 @@ func (f Files) UpdateObservers(ctx context.Context, updates kafka.ConfigUpdates)
 		}
 	}
 
-	for deadline := time.Now().Add(f.Timeout); ; {
-		start := time.Now()
+	deadline := time.Now().Add(f.Timeout)
+	return safety.Poll(ctx, func() (bool, error) {
+		isLast := time.Now().After(deadline)
 		s, err := f.Client.Snapshot(ctx)
 		if err != nil || s.Observers.Reflects(kafka.FileUpdates(list)) {
-			return err
+			return true, err
 		}
-		if start.After(deadline) {
+		if isLast {
 			reports := slices.Concat(s.Observers.DescribeFileProblems(), s.Observers.DescribeFiles(), s.Missing)
-			return fmt.Errorf("timed out after %s waiting for the brokers to report the new list. %s", f.Timeout,
+			return false, fmt.Errorf("timed out after %s waiting for the brokers to report the new list. %s", f.Timeout,
 				strings.TrimSuffix(strings.Join(reports, " "), "."))
 		}
-		if err := pauseAfterPoll(ctx, start); err != nil {
-			return err
-		}
-	}
+		return false, nil
+	})
 }

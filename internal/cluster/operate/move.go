@@ -96,7 +96,7 @@ func (m *Mover) Throttle(ctx context.Context, moves []Move) error {
 
 // runWave polls until the moves of a wave are complete. The last argument is the number of moves in later waves.
 func (m *Mover) runWave(ctx context.Context, wave, all []Move, queued int) error {
-	pause := PollInterval // start short, because a small replica catches up almost immediately
+	pause := safety.PollInterval // start short, because a small replica catches up almost immediately
 	meter := &copyMeter{limit: m.Rate}
 	for round := 0; len(m.Topics) > 0; round++ {
 		start := time.Now()

@@ -1,6 +1,7 @@
 package safety
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,7 +17,10 @@ import (
 const (
 	// settleTimeout is how long the controller and the live brokers may take to apply a change.
 	settleTimeout = time.Minute
-	pollInterval  = 100 * time.Millisecond
+	// PollInterval is the shortest pause between two polls.
+	PollInterval = 100 * time.Millisecond
+	// pollBackoff is the pause of [Poll], as a multiple of the last poll's duration.
+	pollBackoff = 4
 )
 
 // ErrTimeout is wrapped by the error that [Await] returns when it times out.
@@ -41,7 +45,22 @@ func Await(ctx context.Context, pending func() (string, error)) error {
 			return fmt.Errorf("%w after %s waiting for %s", ErrTimeout, timeout, what)
 		}
 
-		if !kafka.Pause(ctx, max(pollInterval, (time.Since(start)-settleTimeout)/100)) {
+		if !kafka.Pause(ctx, max(PollInterval, (time.Since(start)-settleTimeout)/100)) {
+			return ctx.Err()
+		}
+	}
+}
+
+// Poll is like [Await], for a wait that only ctx limits. It polls a large cluster less often.
+func Poll(ctx context.Context, check func() (done bool, err error)) error {
+	for {
+		start := time.Now()
+		if done, err := check(); err != nil {
+			return cmp.Or(ctx.Err(), err)
+		} else if done {
+			return nil
+		}
+		if !kafka.Pause(ctx, max(PollInterval, pollBackoff*time.Since(start))) {
 			return ctx.Err()
 		}
 	}

@@ -322,10 +322,8 @@ func (a *attempt) decide(state kmsg.TransactionState, record origin) (complete b
 	return complete
 }
 
-// Outcome returns the coordinator's decision on t. If t matches several transactions in the coordinator's log, a
+// outcome returns the coordinator's decision on t. If t matches several transactions in the coordinator's log, a
 // decision is returned only if they all agree.
-func (l *Ledger) Outcome(t Transaction) Outcome { return l.producers[t.ProducerID].outcome(t) }
-
 func (h *history) outcome(t Transaction) Outcome {
 	outcomes := lo.Uniq(lo.Map(h.identify(t), func(a *attempt, _ int) Outcome { return h.outcomeOf(a, t) }))
 	switch {

@@ -192,7 +192,7 @@ func TestOutcome(t *testing.T) {
 			add(t, ledger.reader(true, math.MaxInt64), 1, test.lost)
 			test.open.PartitionID = orders
 			test.open.ProducerID = producer
-			require.Equal(t, test.want, ledger.Outcome(test.open))
+			require.Equal(t, test.want, ledger.producers[test.open.ProducerID].outcome(test.open))
 		})
 	}
 }
@@ -215,7 +215,7 @@ func TestALostCommitNeedsTheSameLeaders(t *testing.T) {
 
 			open := Transaction{PartitionID: orders, ProducerID: producer, LeaderEpoch: test.leader}
 			open.previous.markers = []Marker{{Time: 160, Committed: true, CoordinatorEpoch: test.coordinator}}
-			require.Equal(t, test.want, ledger.Outcome(open))
+			require.Equal(t, test.want, ledger.producers[open.ProducerID].outcome(open))
 		})
 	}
 }
@@ -328,7 +328,7 @@ func TestNoTransactionGetsTheOutcomeOfAnother(t *testing.T) {
 
 			test.open.PartitionID = orders
 			test.open.ProducerID = producer
-			assert.Equal(t, test.want, ledger.Outcome(test.open))
+			assert.Equal(t, test.want, ledger.producers[test.open.ProducerID].outcome(test.open))
 		})
 	}
 }
@@ -342,6 +342,6 @@ func TestNoMarkerFollowsOnceTheEpochsAreExhausted(t *testing.T) {
 	})
 
 	open := Transaction{PartitionID: orders, ProducerID: producer, ProducerEpoch: last, FirstOfEpoch: true}
-	assert.Equal(t, Committed, ledger.Outcome(open))
+	assert.Equal(t, Committed, ledger.producers[open.ProducerID].outcome(open))
 	assert.False(t, ledger.producers[producer].willEnd(open))
 }

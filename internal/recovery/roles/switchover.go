@@ -1,13 +1,11 @@
 package roles
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/samber/lo"
 
@@ -392,11 +390,10 @@ func (sw *Switchover) Run(
 func (sw *Switchover) await(
 	ctx context.Context, client *kafka.Client, done func(health.Partition) bool, progress func(left int),
 ) error {
-	for {
-		start := time.Now()
+	return safety.Poll(ctx, func() (bool, error) {
 		s, err := client.CurrentMetadata(ctx, sw.topics...)
 		if err != nil {
-			return cmp.Or(ctx.Err(), err)
+			return false, err
 		}
 
 		left := 0
@@ -405,13 +402,11 @@ func (sw *Switchover) await(
 				left++
 			}
 		}
-		if left == 0 {
-			return nil
+		if left > 0 {
+			progress(left)
 		}
-
-		progress(left)
-		time.Sleep(max(operate.PollInterval, time.Since(start)))
-	}
+		return left == 0, nil
+	})
 }
 
 // Plan returns a plan whose only step runs the switchover. See [Change.Plan] for named.

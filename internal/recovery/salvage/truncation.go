@@ -138,12 +138,8 @@ func (s *salvageRun) examine(round *approvalRound, current *kafka.Snapshot, expo
 // brokers' state takes fewer requests than comparing their logs repeatedly. A timeout is not an error, because the
 // caller compares the logs afterwards.
 func (s *salvageRun) awaitApprovedTruncations(ctx context.Context) {
-	const patience, shortestPause = 10 * time.Second, 100 * time.Millisecond
-	for began := time.Now(); time.Since(began) < patience && s.hasUnusedApproval(ctx); {
-		if !kafka.Pause(ctx, shortestPause+time.Since(began)/3) {
-			return
-		}
-	}
+	deadline := time.Now().Add(10 * time.Second)
+	_ = safety.Poll(ctx, func() (bool, error) { return time.Now().After(deadline) || !s.hasUnusedApproval(ctx), nil })
 }
 
 // hasUnusedApproval reports whether a replica is still stopped in the leader epoch for which it has an approval.
