@@ -106,7 +106,7 @@ func TestFormattedPropertiesAreReadBack(t *testing.T) {
 		}
 		want := map[string]string{"a.b": string(value), "c": "d"}
 
-		got, err := ReadProperties([]byte(FormatProperties(want)))
+		got, err := javaconf.ReadProperties([]byte(javaconf.FormatProperties(want)))
 		require.NoError(t, err)
 		require.Equal(t, want, got)
 	}
