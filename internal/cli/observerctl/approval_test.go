@@ -42,17 +42,6 @@ func TestHiddenTopicsAreNotTakenForHealthy(t *testing.T) {
 	})
 }
 
-func TestDebugLogHasNoRecords(t *testing.T) {
-	ctltest.WithIncident(t, fakekafka.Spec{}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
-		c.Diverge()
-
-		log := c.Run(exit.Done, "salvage --export-dir x --log-level debug", "api=Fetch")
-		log += c.Run(exit.Done, "salvage copy x orders --to orders --log-level debug", "api=Produce")
-		require.NotRegexp(c.T, `api=(Produce|Fetch) .*body=`, log)
-		c.Run(exit.Done, "policy --lease off --log-level debug", "api=IncrementalAlterConfigs body=")
-	})
-}
-
 func TestDrainDeclinesARiskThatAppearsAfterThePrompt(t *testing.T) {
 	ctltest.WithIncident(t, fakekafka.Spec{}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
 		c.Answer = readFunc(func(p []byte) (int, error) {

@@ -42,18 +42,6 @@ func TestCommandsNameAControllerClockThatIsAhead(t *testing.T) {
 	})
 }
 
-// A failover compares the timestamps of different brokers to find the outcome of a transaction.
-func TestCommandsNameBrokersWhoseClocksDiffer(t *testing.T) {
-	const warning = "clock of broker 5 is about 1.5s ahead of broker 4's"
-	ahead := map[int32]time.Duration{4: -500 * time.Millisecond, 5: time.Second}
-	ctltest.WithIncident(t, fakekafka.Spec{ReportedClockAhead: ahead}, 1, ctltest.TwoObservers, func(c *ctltest.Incident) {
-		c.RunReadOnly(exit.Done, "status", warning)
-		c.RunReadOnly(exit.Done, "failover --to d,e --rehearse --fenced --accept quorum", warning)
-		c.Kill(1, 2, 3)
-		c.RunReadOnly(exit.Done, "failover --to d,e --fenced --dry-run", warning)
-	})
-}
-
 // The controller quorum is lost after broker 5 has been stopped and fenced. Leaders do not need fetches from a fenced
 // broker to renew their leases, so no partition rejects writes.
 func TestAFencedBrokerEndsNoLease(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/samber/lo"
 	"github.com/spf13/cobra"
@@ -28,7 +27,6 @@ import (
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/clitest"
 	"observer-patch/test/framework/ctltest"
-	"observer-patch/test/framework/segment"
 	"observer-patch/test/framework/tier"
 )
 
@@ -50,23 +48,21 @@ type contract struct {
 // notChanging lists the commands that need no contract because they do not change a cluster. It includes watch, which
 // never prompts and has its own tests.
 var notChanging = []string{
-	"status", "lag", "watch", "quorum", "context", "context add", "context use", "context list", "context delete",
-	"salvage export", "salvage show", "salvage report",
+	"status", "lag", "watch", "context", "context add", "context use", "context list", "context delete",
 }
 
-const savedFile = "0.1.0.none.orders-0.saved.log"
+var (
+	toSeeAll    = kafka.OnTopics([]string{kafka.Wildcard}, kafka.OpDescribe)
+	toConfigure = kafka.OnCluster(kafka.OpAlterConfigs)
+	toAlter     = kafka.OnCluster(kafka.OpAlterConfigs, kafka.OpAlter)
+	toMove      = slices.Concat(toAlter, kafka.OnTopics([]string{"orders"}, kafka.OpAlterConfigs))
+)
+
+// fullContracts has the contracts of the commands that the full profile adds.
+var fullContracts []contract
 
 func contracts() []contract {
-	orders := []string{"orders"}
-	toSeeAll := kafka.OnTopics([]string{kafka.Wildcard}, kafka.OpDescribe)
-	toConfigure := kafka.OnCluster(kafka.OpAlterConfigs)
-	toAlter := kafka.OnCluster(kafka.OpAlterConfigs, kafka.OpAlter)
-	toMove := slices.Concat(toAlter, kafka.OnTopics(orders, kafka.OpAlterConfigs))
-	toRecover := slices.Concat(toMove, toSeeAll, kafka.OnCluster(kafka.OpClusterAction),
-		kafka.ToReadGroups(kafka.Wildcard))
-
-	loseSite := func(c *ctltest.Incident) { c.Kill(1, 2, 3) }
-	return []contract{
+	return append([]contract{
 		{line: "promote 4", needs: slices.Concat(toConfigure, toSeeAll)},
 		{line: "demote 3 --topic orders", needs: toConfigure},
 		{line: "policy on --lease 9s", needs: slices.Concat(toConfigure, toSeeAll)},
@@ -80,23 +76,6 @@ func contracts() []contract {
 		{line: "drain 4 --cancel", setup: func(c *ctltest.Incident) { c.Run(exit.Done, "drain 4") }, needs: toConfigure},
 		{line: "reassign move.json", setup: writeMove, needs: toMove},
 		{line: "reassign --cancel --throttle 0", setup: leaveThrottle, needs: toMove},
-		{
-			line:  "switchover --to d,e --all",
-			setup: func(c *ctltest.Incident) { c.Run(exit.Done, "protect --all --count 2") },
-			needs: slices.Concat(toAlter, toSeeAll),
-		},
-		{
-			line: "switchover --failback",
-			setup: func(c *ctltest.Incident) {
-				loseSite(c)
-				c.Run(exit.Done, "failover --to d --fenced")
-				c.Start(1, 2, 3)
-				c.Run(exit.Done, "salvage")
-			},
-			needs: slices.Concat(toAlter, toSeeAll),
-		},
-		{line: "failover --to d --fenced", setup: loseSite, needs: toRecover},
-		{line: "elect --fenced", setup: loseSite, needs: toRecover},
 		{
 			line: "elect --fenced", spec: minimalSpecs[1], setup: leaveStaleReplica,
 			needs: slices.Concat(toMove, toSeeAll, kafka.ToReadGroups(kafka.Wildcard)),
@@ -114,24 +93,7 @@ func contracts() []contract {
 			line: "accept-loss", spec: minimalSpecs[1], setup: loseReadRecords,
 			needs: slices.Concat(toConfigure, toSeeAll, kafka.ToReadGroups(kafka.Wildcard)),
 		},
-		{
-			line: "salvage copy x orders --to orders",
-			setup: func(c *ctltest.Incident) {
-				c.Diverge()
-				c.Run(exit.Done, "salvage --export-dir x")
-			},
-			needs:      kafka.OnTopics(orders, kafka.OpWrite),
-			duplicates: true,
-		},
-		{line: "salvage", setup: (*ctltest.Incident).Diverge, needs: toRecover},
-		{
-			line:  "salvage forget recovery",
-			setup: func(c *ctltest.Incident) { c.SetDefault("observer.note.recovery.0", "damaged") },
-			needs: toConfigure,
-		},
-		{line: "salvage delete --log-dir . --force", setup: writeSavedFile, removes: savedFile},
-		{line: "quorum recover --config controller.properties --fenced", setup: loseQuorum, removes: "metadata.log"},
-	}
+	}, fullContracts...)
 }
 
 // leaveStaleReplica makes an election change the list, the order of the replicas, min.insync.replicas and a commit.
@@ -153,19 +115,6 @@ func writeMove(c *ctltest.Incident) {
 func leaveThrottle(c *ctltest.Incident) {
 	c.SetTopicConfig("orders", kafka.ThrottledReplicas, kafka.OwnThrottleEntry(0, 4))
 	c.SetBrokerConfig(4, kafka.FollowerRateKey, kafka.OwnRate(1_000_000))
-}
-
-func writeSavedFile(c *ctltest.Incident) {
-	require.NoError(c.T, os.WriteFile("meta.properties", []byte("node.id=1\ncluster.id=simulated\n"), 0o600))
-	require.NoError(c.T, os.WriteFile(savedFile, segment.Encode(time.Now(), segment.Record{Value: "saved"}), 0o600))
-}
-
-func loseQuorum(c *ctltest.Incident) {
-	c.Kill(1, 2, 3, 4, 5)
-
-	config, log := ctltest.StoppedController(c.T, "simulated")
-	require.NoError(c.T, os.Rename(config, "controller.properties"))
-	require.NoError(c.T, os.Symlink(log, "metadata.log"))
 }
 
 func TestEveryClusterCommandHasAContract(t *testing.T) {

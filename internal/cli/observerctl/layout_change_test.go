@@ -36,24 +36,6 @@ func TestAnInterruptedDrainStillReplacesALostObserver(t *testing.T) {
 	}
 }
 
-// An interrupted drain can be finished after a promotion or a switchover has changed which brokers are observers.
-func TestADrainResumesUnderOtherRoles(t *testing.T) {
-	withSuccessors(t, func(c ctltest.Console) {
-		require.True(t, c.Crash("drain 3 --to 7", 2))
-		c.Run(exit.Done, "promote 4 --yes")
-		c.Run(exit.Done, "drain 3 --to 7")
-		requireAssignments(c, "orders", []int32{1, 2, 7, 4}, []int32{2, 7, 4})
-	})
-	ctltest.WithConsole(t, "east east east west west east west", func(c ctltest.Console) {
-		c.SetDefault("observer.racks", "west")
-		c.CreateTopic("orders", 1, []int32{1, 2, 3, 4, 5})
-		require.True(t, c.Crash("drain 3", 2))
-		c.Run(exit.Done, "switchover --all --to west")
-		c.Run(exit.Done, "drain 3")
-		requireAssignments(c, "orders", []int32{1, 2, 6, 4, 5})
-	})
-}
-
 func TestStatusKeepsTheSuccessorsOfDrains(t *testing.T) {
 	t.Run("the drain of one of two brokers is cancelled", func(t *testing.T) {
 		withSuccessors(t, func(c ctltest.Console) {
@@ -85,39 +67,6 @@ func TestATopicOnADrainedObserverAndItsSuccessor(t *testing.T) {
 		c.CreateTopic("later", 1, []int32{1, 4, 5})
 		c.Follow(c.Advised(exit.Done, "status"), advice.Repair)
 		requireAssignments(c, "later", []int32{1, 2, 3, 5})
-	})
-}
-
-func TestTheDefaultFollowsASwitchover(t *testing.T) {
-	ctltest.WithConsole(t, "east east east west west", func(c ctltest.Console) {
-		c.CreateTopic("orders", 1, []int32{1, 2, 3})
-		c.Run(exit.Done, "protect --all --rack west --replicas 3 --count 2")
-		for _, site := range []string{"west", "east"} {
-			c.Run(exit.Done, "switchover --all --to "+site)
-			c.CreateTopic(site, 1, []int32{1, 4})
-			c.Run(exit.Done, "protect --all --yes")
-			requireAssignments(c, site, []int32{1, 2, 3, 4, 5})
-			c.RunReadOnly(exit.Done, "protect --all")
-		}
-	})
-}
-
-func TestTheLayoutFollowsADrainToOtherRacks(t *testing.T) {
-	ctltest.WithConsole(t, "east east east west west north north north", func(c ctltest.Console) {
-		retire := func(brokers ...int32) {
-			c.Stop(brokers...)
-			for _, id := range brokers {
-				c.Unregister(id)
-			}
-		}
-		retire(6, 7, 8)
-		c.CreateTopic("orders", 1, []int32{1, 2, 3})
-		c.Run(exit.Done, "protect --all --rack west --count 2")
-		c.Start(6, 7, 8)
-		c.Run(exit.Done, "drain 1 2 3 --to 6,7,8")
-		retire(1, 2, 3)
-		c.Run(exit.Done, "switchover --all --to west")
-		assert.Empty(t, drift(c, exit.Done).Topics)
 	})
 }
 

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/layout"
 	"observer-patch/test/fakekafka"
@@ -25,19 +24,6 @@ func drift(c ctltest.Console, code int) layout.Drift {
 	require.NoError(c.T, json.Unmarshal([]byte(c.Expect(code, []string{"status", "-o", "json"}).Stdout), &report))
 	require.NotNil(c.T, report.Drift)
 	return *report.Drift
-}
-
-func TestLaterTopicsGetTheStoredCount(t *testing.T) {
-	ctltest.WithConsole(t, "east east west west", func(c ctltest.Console) {
-		c.CreateTopic("orders", 1, []int32{1, 2})
-		c.Run(exit.Done, "protect --all --rack west --count 2")
-		c.CreateTopic("later", 1, []int32{1, 2, 3})
-		assert.Equal(t, 1, drift(c, exit.Failed).Short)
-		c.Follow(c.Advised(exit.Failed, "status"), advice.Repair)
-		c.RequireReplicas("later", 1, 2, 3, 4)
-		c.Run(exit.Done, "switchover --to west --all")
-		assert.Empty(t, drift(c, exit.Done).Topics)
-	})
 }
 
 func TestProtectConverges(t *testing.T) {
@@ -139,21 +125,6 @@ func TestProtectBalancesTheLeadersThatItMoves(t *testing.T) {
 			leaders[c.Partition("orders", p).Replicas[0]]++
 		}
 		assert.Equal(t, map[int32]int{1: 8, 2: 8, 3: 8}, leaders)
-	})
-}
-
-func TestTheLayoutFollowsASwitchover(t *testing.T) {
-	ctltest.WithConsole(t, "east east east west west west", func(c ctltest.Console) {
-		c.CreateTopic("orders", 1, []int32{1, 2, 3})
-		c.SetTopicConfig("orders", "min.insync.replicas", "1")
-		c.Run(exit.Done, "protect --all --rack west --count 2")
-		for _, site := range []string{"west", "east"} {
-			c.Run(exit.Done, "switchover --all --to "+site)
-			assert.Empty(t, drift(c, exit.Done).Topics)
-			for _, m := range c.Advised(exit.Done, "protect --all").Moves {
-				assert.ElementsMatch(t, m.From, m.To)
-			}
-		}
 	})
 }
 

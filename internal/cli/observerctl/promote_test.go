@@ -135,13 +135,13 @@ func TestPromoteUnresponsiveBroker(t *testing.T) {
 func TestPromoteAdvisesItsUndo(t *testing.T) {
 	ctltest.WithIncident(t, fakekafka.Spec{}, 1, ctltest.OneObserver, func(c *ctltest.Incident) {
 		c.Follow(c.Advised(exit.Done, "promote 4 --topic orders"), advice.Undo)
-		c.RequireRecovered()
+		c.RequireEachOnce(nil)
 
 		c.Kill(1, 2)
 		failover := c.Advised(exit.Done, "promote 4")
 		c.Start(1, 2)
 		c.Follow(failover, advice.UndoAfterOutage)
-		c.RequireRecovered()
+		c.RequireEachOnce(nil)
 	})
 }
 

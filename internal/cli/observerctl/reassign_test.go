@@ -143,6 +143,6 @@ func TestReplaceLostObserver(t *testing.T) {
 		c.Run(exit.Failed, "protect --all", "observerctl drain")
 		c.Run(exit.Done, "reassign "+c.File(threePlusOne)+" orders", "may hold the last copy")
 		c.Replicas = []int32{1, 2, 3, 5}
-		c.RequireRecovered()
+		c.RequireEachOnce(nil)
 	})
 }

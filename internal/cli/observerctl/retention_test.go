@@ -282,16 +282,6 @@ func TestTheLeadersRetentionDecidesWhetherAReplicaStartsLate(t *testing.T) {
 	})
 }
 
-func TestSalvageCopiesAFullReplicaThatStartsLate(t *testing.T) {
-	t.Chdir(t.TempDir())
-	withOneObserver(t, func(c ctltest.Console) {
-		c.ExpireOn("orders", 3, 2)
-		c.Run(exit.Done, "salvage orders")
-		assert.Len(c.T, c.Records("orders", 0, 2), 5)
-		c.Status(exit.Done)
-	})
-}
-
 func TestOrdinaryDeletionsAreHealthy(t *testing.T) {
 	tests := map[string]func(c ctltest.Console){
 		"followers expire a segment before the leader": func(c ctltest.Console) {
