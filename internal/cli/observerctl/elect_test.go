@@ -145,7 +145,6 @@ func TestElectRefusesAndChangesNothing(t *testing.T) {
 		fault       func(*ctltest.Incident)
 	}{
 		{name: "no --fenced"},
-		{name: "a flag of the full profile", flags: "--fenced --skip-export"},
 		{name: "no controller", flags: "--fenced", fault: func(c *ctltest.Incident) { c.Kill(101, 102) }},
 		{name: "no replica is running", flags: "--fenced", fault: func(c *ctltest.Incident) { c.Kill(4) }},
 		{

@@ -160,3 +160,11 @@ func TestQuorumRecoverWithoutTheFullPatch(t *testing.T) {
 		require.NoError(c.T, err)
 	})
 }
+
+func TestElectRefusesAFlagOfTheFullProfile(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.Kill(1, 2, 3)
+		c.ForbidChanges()
+		runElect(c, exit.Refused, "--fenced --skip-export")
+	})
+}

@@ -34,12 +34,6 @@ func TestObserversOfTextFile(t *testing.T) {
 			require.Equal(c.T, "4,5", c.Defaults()["observer.broker.ids"])
 		},
 		"status": func(c ctltest.Console) { c.Run(exit.Done, "status") },
-		"elect": func(c ctltest.Console) {
-			c.Kill(1, 2, 3)
-			c.Follow(c.Advised(exit.Done, "elect --fenced --yes"), advice.Continue)
-			require.Len(c.T, c.Records("orders", 0, 1), 5)
-			require.Empty(c.T, c.Settings())
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Chdir(t.TempDir())

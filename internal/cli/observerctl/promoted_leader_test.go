@@ -69,24 +69,21 @@ func loseThePromotedLeader(c *ctltest.Incident, kept int64) {
 	c.Start(4)
 }
 
-// requireNothingLost requires all acknowledged records on each replica. The full profile may export them instead.
-func requireNothingLost(c *ctltest.Incident, spec fakekafka.Spec) {
+// requireNothingLost requires all acknowledged records on each replica.
+func requireNothingLost(c *ctltest.Incident) {
 	for _, broker := range c.Replicas {
-		records := c.Records("orders", 0, broker)
-		if spec.Minimal == nil {
-			require.Subset(c.T, append(records, c.Exported()...), c.Acknowledged)
-		} else {
-			require.Equal(c.T, c.Acknowledged, records)
-		}
+		require.Equal(c.T, c.Acknowledged, c.Records("orders", 0, broker))
 	}
 }
 
 func TestTheAdviceAfterAPromotedObserverHasLostRecords(t *testing.T) {
+	obeyStatusAfterAPromotedLoss(t, fakekafka.Spec{Minimal: allBrokers}, requireNothingLost)
+}
+
+func obeyStatusAfterAPromotedLoss(t *testing.T, profile fakekafka.Spec, check func(*ctltest.Incident)) {
 	specs := map[string]fakekafka.Spec{
-		"minimal/3.6": {Minimal: allBrokers, Version: "3.6"},
-		"minimal/4.1": {Minimal: allBrokers, Version: "4.1", ELR: true},
-		"full/3.6":    {Version: "3.6"},
-		"full/4.1":    {Version: "4.1", ELR: true},
+		"3.6": {Minimal: profile.Minimal, Version: "3.6"},
+		"4.1": {Minimal: profile.Minimal, Version: "4.1", ELR: true},
 	}
 	// With 7 records left, broker 3 has none that the observer lacks, and takes over from it.
 	returning := [][]int32{{1, 2, 3}, {3, 2, 1}, {2}, {3}, {}}
@@ -105,7 +102,7 @@ func TestTheAdviceAfterAPromotedObserverHasLostRecords(t *testing.T) {
 
 							obeyStatus(c, func() {})
 							c.Run(exit.Done, "status")
-							requireNothingLost(c, spec)
+							check(c)
 						})
 					})
 				}
@@ -143,7 +140,7 @@ func TestASpareObserverDoesNotUndoTheElection(t *testing.T) {
 		require.NotContains(t, c.Partition("orders", 0).ISR, int32(5))
 		require.Subset(t, c.Status(exit.Failed).Advice[0].Steps[0].Targets.Brokers, []int32{3, 4, 5})
 		obeyStatus(c, func() {})
-		requireNothingLost(c, fakekafka.Spec{Minimal: allBrokers})
+		requireNothingLost(c)
 	})
 }
 

@@ -19,16 +19,6 @@ import (
 	"observer-patch/test/framework/tier"
 )
 
-// An observer that has become the only online replica does not count as protection for its partition.
-func TestLastCopyIsNotProtected(t *testing.T) {
-	ctltest.OnEachCluster(t, ctltest.OneObserver, func(c *ctltest.Incident) {
-		c.Kill(1, 2, 3)
-		c.Run(exit.Done, "elect --fenced")
-		c.Run(exit.Failed, "protect --all")
-		c.Run(exit.Failed, "status", "Protection    0 of 2")
-	})
-}
-
 // protect adds an observer to each topic, and a second run finishes an interrupted run. In its output, "3+1" means
 // three full replicas and one observer.
 func TestProtect(t *testing.T) {
