@@ -21,6 +21,7 @@
 ## test-operate: status, promotion and salvage on real brokers
 ## test-principals: the commands as five users with different ACLs, on real brokers
 ## test-minimal: the README, from stock brokers with data through the loss of two zones, and back to stock jars
+## test-upgrade: from the programs and jars of commit 6387a758, with an open election, to today's and back to stock jars
 ## test-stock: new topics survive with an observer whatever they survive on stock brokers
 ## test-by-hand: the manual procedures of the minimal profile: observer.ids with sshd, lost records and elections
 ## test-promotion: second failures on real brokers: a promoted observer loses records, a leader goes silent, settings are invalid
@@ -43,7 +44,7 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, with 5,000 inputs
-SHARDS = pipeline backports scala maven hosts sentinel deploy images smoke emulation patch mutants upstream broker guard operate principals minimal stock by-hand promotion elect refusal compaction absence stopped false-stops scenarios layout routine integrations failover failback ledger elections-kraft elections-zk drills fencing exhaustive fuzz
+SHARDS = pipeline backports scala maven hosts sentinel deploy images smoke emulation patch mutants upstream broker guard operate principals minimal upgrade stock by-hand promotion elect refusal compaction absence stopped false-stops scenarios layout routine integrations failover failback ledger elections-kraft elections-zk drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
@@ -62,6 +63,7 @@ test-guard:        PREREQUISITES = tests clients
 test-operate:      PREREQUISITES = tests
 test-principals:   PREREQUISITES =
 test-minimal:      PREREQUISITES = tests
+test-upgrade:      PREREQUISITES =
 test-stock:        PREREQUISITES =
 test-by-hand:      PREREQUISITES = tests sshd
 test-promotion:    PREREQUISITES =

@@ -32,6 +32,7 @@ jobs:
           - test-operate
           - test-principals
           - test-minimal
+          - test-upgrade
           - test-stock
           - test-by-hand
           - test-elect
@@ -65,6 +66,8 @@ jobs:
     timeout-minutes: 150
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          fetch-depth: 0 # test-upgrade builds an earlier commit
       - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
         with:
           go-version-file: ci/go-version

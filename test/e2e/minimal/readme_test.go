@@ -2,7 +2,6 @@
 package minimal
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -267,20 +266,24 @@ func (o *adopter) regainTwoZones() {
 }
 
 // awaitAuditLog waits until the audit log has the events in this order, with any others in between.
-func (o *adopter) awaitAuditLog(events ...string) {
-	files, err := filepath.Glob(filepath.Join(o.home, ".local/state/*/*/audit.jsonl"))
-	require.NoError(o, err)
-	require.Len(o, files, 1)
+func (o *operator) awaitAuditLog(events ...string) {
 	require.EventuallyWithT(o, func(t *assert.CollectT) {
-		text, err := os.ReadFile(files[0])
-		require.NoError(t, err)
 		var logged []string
-		for line := range bytes.Lines(text) {
+		for line := range strings.Lines(o.auditLog(t)) {
 			var entry struct{ Event string }
-			require.NoError(t, json.Unmarshal(line, &entry))
+			require.NoError(t, json.Unmarshal([]byte(line), &entry))
 			logged = append(logged, entry.Event)
 		}
 		require.Equal(t, events, lo.Filter(logged, func(e string, _ int) bool { return slices.Contains(events, e) }))
 	}, 2*framework.Patience, time.Second) // longer than the default cooldown
-	o.Log(strings.TrimSpace(clitest.ReadFile(o, files[0])))
+	o.Log(strings.TrimSpace(o.auditLog(o)))
+}
+
+func (o *operator) auditLog(t require.TestingT) string {
+	files, err := filepath.Glob(filepath.Join(o.home, ".local/state/*/*/audit.jsonl"))
+	require.NoError(t, err)
+	require.Len(t, files, 1)
+	text, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	return string(text)
 }
