@@ -145,7 +145,7 @@ func TestPageNamesAreUnique(t *testing.T) {
 }
 
 func TestHelpHidesTheMarkers(t *testing.T) {
-	for _, name := range []string{"operate/runbook.md", "operate/adopt.md"} { // multi-line and inline blocks
+	for _, name := range []string{"operate/runbook.md", "maintain/patch.md"} { // multi-line and inline blocks
 		require.NotEmpty(t, golden.BlockNames(readText(t, "docs/"+name)))
 		var screen strings.Builder
 		env := quietEnv()
