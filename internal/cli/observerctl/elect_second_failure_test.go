@@ -2,9 +2,11 @@ package observerctl_test
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/advice"
@@ -214,5 +216,127 @@ func TestStatusPromisesNothingIfTheLastLeaderHasCrashed(t *testing.T) {
 
 		start := c.Status(exit.Failed).Advice[0].Steps[0]
 		require.False(t, start.Forecast.LosslessIfDisksIntact)
+	})
+}
+
+// electTheLaggingObserver gives up offsets 5 to 9 of orders, and writes seven other records. The groups' coordinator is
+// broker 5.
+func electTheLaggingObserver(c *ctltest.Incident) {
+	c.CreateTopic(fakekafka.OffsetsTopic, 1, []int32{5})
+	c.SetTopicConfig(fakekafka.OffsetsTopic, kafka.MinISRKey, "1")
+	c.Stop(4)
+	c.Write("orders", 5)
+	c.Kill(1, 2, 3)
+	c.Start(4)
+	runElect(c, exit.Done, "--fenced")
+	c.Write("orders", 7)
+}
+
+func TestElectingAnOldLogRewindsGroupsToWhereItWasGivenUp(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		before := c.Partition("orders", 0).LeaderEpoch
+		electTheLaggingObserver(c)
+		require.NoError(c.T, c.CommitOffset("new", "orders", 0, 12, c.Partition("orders", 0).LeaderEpoch))
+		require.NoError(c.T, c.CommitOffset("unknown", "orders", 0, 8, -1))
+		c.Stop(4)
+		c.Start(1)
+
+		runElect(c, exit.Done, "--fenced")
+
+		require.EqualValues(c.T, 5, c.CommittedOffset("new", "orders", 0))
+		require.EqualValues(c.T, 5, c.CommittedOffset("unknown", "orders", 0))
+
+		// The operator returns to the observer's log.
+		require.NoError(c.T, c.CommitOffset("old", "orders", 0, 8, before))
+		c.Stop(1)
+		c.Start(4)
+		runElect(c, exit.Done, "--fenced")
+		require.EqualValues(c.T, 5, c.CommittedOffset("old", "orders", 0))
+	})
+}
+
+func TestASecondElectionDuringARestoreKeepsTheFork(t *testing.T) {
+	onMinimalClusters(t, ctltest.TwoObservers, func(c *ctltest.Incident) {
+		c.Kill(1, 2, 3)
+		c.LoseTail(3, 1, 2, 3)
+		c.Start(1, 2, 3)
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, []int32{1, 2, 3})
+		c.Write("orders", 5)
+		require.NoError(c.T, c.CommitOffset("group", "orders", 0, 7, c.Partition("orders", 0).LeaderEpoch))
+		c.Stop(1, 2, 3)
+		runElect(c, exit.Failed, "--fenced orders") // the coordinator is offline
+		follower := 4 + 5 - c.Partition("orders", 0).Leader
+		c.Stop(follower)
+		c.Kill(4, 5)
+		c.Start(follower)
+		runElect(c, exit.Failed, "--fenced orders")
+		c.Start(1, 2, 3)
+
+		runElect(c, exit.Done, "")
+
+		require.EqualValues(c.T, 2, c.CommittedOffset("group", "orders", 0))
+	})
+}
+
+func TestANewGroupCoordinatorGetsTheRewindsOfAnEarlierElection(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.TwoObservers)
+		c.PauseTopics(4, "orders")
+		c.Write("orders", 5)
+		require.NoError(c.T, c.CommitOffset("group", "orders", 0, 10, -1))
+		c.Stop(5)
+		c.Kill(1, 2, 3)
+		c.Resume(4)
+		runElect(c, exit.Done, "--fenced")
+		require.EqualValues(c.T, 5, c.CommittedOffset("group", "orders", 0))
+		c.Write("orders", 7)
+		c.Stop(4)
+		c.Start(5)
+
+		runElect(c, exit.Done, "--fenced "+fakekafka.OffsetsTopic)
+
+		require.EqualValues(c.T, 5, c.CommittedOffset("group", "orders", 0))
+	})
+}
+
+func TestASecondLoweringThatDoesNotHappenStrandsNoSetting(t *testing.T) {
+	for request := int32(1); ; request++ {
+		hasCrashed := false
+		ctltest.WithIncident(t, minimalSpecs[0], 1, ctltest.TwoObservers, func(c *ctltest.Incident) {
+			c.SetTopicConfig("orders", kafka.MinISRKey, "3")
+			c.Kill(1, 2, 3)
+			runElect(c, exit.Done, "--fenced")
+			require.Equal(t, "2", c.TopicConfigs("orders")[kafka.MinISRKey])
+			c.Stop(5)
+			c.Kill(4)
+			c.Start(5)
+			hasCrashed = c.Crash("elect --fenced", request)
+			c.Start(1, 2, 3, 4)
+
+			obeyStatus(c, func() {})
+
+			require.Equal(t, "3", c.TopicConfigs("orders")[kafka.MinISRKey], "crash at request %d", request)
+		})
+		if !hasCrashed {
+			return
+		}
+	}
+}
+
+func TestARefusedElectionGivesUpNoRecords(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.Kill(1, 2, 3)
+		isRecorded := func() bool { return c.Defaults()["observer.note.elected.0"] != "" }
+		var once sync.Once
+		c.Intercept(func(int, int32, kmsg.Request) error {
+			if isRecorded() {
+				once.Do(func() { c.Start(1) })
+			}
+			return nil
+		})
+
+		runElect(c, exit.Refused, "--fenced")
+
+		require.False(c.T, isRecorded())
 	})
 }

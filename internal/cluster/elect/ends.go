@@ -92,6 +92,21 @@ func (ends electedEnds) entry(t *kafka.Topic, partition, epoch int32) (*kafka.El
 	return &ends[key][i], ends[key]
 }
 
+// givenUp returns the offsets from which earlier elections have given up records of a log.
+func (ends electedEnds) givenUp(p health.Partition, log kafka.Log) (offsets []int64) {
+	for _, end := range ends[partitionKey{p.Topic.EncodedID(), p.ID}] {
+		common := end.End
+		if !end.Winner.Known {
+			common = min(common, log.EndOf(end.LastEpoch))
+		}
+		common = max(common, log.Start.Value)
+		if mayHaveLed := end.Epoch < p.LeaderEpoch; mayHaveLed && common < log.EndOf(end.Epoch) {
+			offsets = append(offsets, common)
+		}
+	}
+	return offsets
+}
+
 // add records a planned election. It applies only under its winner, because an old leader may return first.
 func (ends electedEnds) add(s *kafka.Snapshot, e triage.Election) {
 	winner := e.Logs[0]
@@ -111,8 +126,6 @@ func (ends electedEnds) confirm(s *kafka.Snapshot, end operate.LogEnd) {
 	}
 }
 
-// withdraw removes the entry of a planned election that has not taken place.
-func (ends electedEnds) withdraw(s *kafka.Snapshot, end operate.LogEnd) {
-	key := partitionKey{s.Topic(end.Topic).EncodedID(), end.Partition}
-	ends[key] = slices.DeleteFunc(ends[key], func(e kafka.ElectedEnd) bool { return e.Epoch == end.Epoch })
+func (ends electedEnds) clone() electedEnds {
+	return lo.MapValues(ends, func(all []kafka.ElectedEnd, _ partitionKey) []kafka.ElectedEnd { return slices.Clone(all) })
 }

@@ -68,8 +68,12 @@ func (r *run) elect(ctx context.Context, isDue func(kafka.PartitionID) bool) err
 	}
 
 	err := safety.ApplyIf(ctx, r.client, change, r.losses, r.checkUnchanged)
-	if errkind.Of(err) == errkind.Refused && !isFirst {
-		return errors.New(err.Error()) // drop errkind.Refused, which implies that no leader was elected
+	if errkind.Of(err) == errkind.Refused {
+		r.withdrawWaiting()
+		_ = r.journal.store(ctx, r.client, &r.note, r.ends) // the refusal is the more useful error
+		if !isFirst {
+			return errors.New(err.Error()) // drop errkind.Refused, which implies that no leader was elected
+		}
 	}
 	if err != nil {
 		return err

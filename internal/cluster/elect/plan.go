@@ -15,6 +15,7 @@ import (
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -54,6 +55,9 @@ type Plan struct {
 	list    kafka.ConfigUpdates
 	reorder []kafka.Assignment
 	losses  []safety.Loss
+	// replaced holds the note's ends that the elections supersede, and endsBefore the entries as they were stored.
+	replaced   operate.LogEnds
+	endsBefore electedEnds
 	// unselected are the elections that the operator has left out.
 	unselected []triage.Election
 	// stranded lists the partitions that should accept writes afterwards.
@@ -188,19 +192,24 @@ func (plan *Plan) record() {
 		return
 	}
 	// The groups may have consumed new records beyond the earlier ends since. But a transaction in a partition that is
-	// elected only now can still be one that its coordinator has lost.
-	if note.IsFinished(plan.s) {
+	// elected only now can still be one that its coordinator has lost. And a new group coordinator may lack the rewinds.
+	if note.IsFinished(plan.s) && !plan.elects(group.OffsetsTopic) {
 		note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool { return end.Topic != txn.StateTopic })
 	}
 	note.Elected, note.Checked, note.Groups = false, false, nil
 	// An earlier end still applies if the winner has records from after that election.
 	elected := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
-	note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool {
+	var replaced []operate.LogEnd
+	replaced, note.Ends = lo.FilterReject(note.Ends, func(end operate.LogEnd, _ int) bool {
 		e, found := elected[end.PartitionID]
 		return found && e.Logs[0].LastEpoch.Value <= end.Epoch
 	})
+	plan.replaced = lo.GroupBy(replaced, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
+	plan.endsBefore = plan.ends.clone()
 	for _, e := range plan.Elections {
-		note.Ends = append(note.Ends, plan.logEnd(e))
+		end := plan.logEnd(e)
+		end.Fork = plan.fork(e)
+		note.Ends = append(note.Ends, end)
 		note.Offline = sortedUnion(note.Offline, e.Offline)
 		plan.ends.add(plan.s, e)
 	}
@@ -209,14 +218,14 @@ func (plan *Plan) record() {
 	note.Unsearched = slices.DeleteFunc(note.Unsearched, func(end operate.LogEnd) bool {
 		return lo.HasKey(elected, end.PartitionID)
 	})
-	if plan.electsCoordinators() {
+	if plan.elects(txn.StateTopic) {
 		plan.leaveUnsearched(slices.Concat(plan.Blocked, plan.unselected)...)
 	}
 }
 
-// electsCoordinators reports whether the plan elects a partition of the transaction coordinators.
-func (plan *Plan) electsCoordinators() bool {
-	return slices.ContainsFunc(plan.Elections, func(e triage.Election) bool { return e.Topic == txn.StateTopic })
+// elects reports whether the plan elects a partition of the topic.
+func (plan *Plan) elects(topic string) bool {
+	return slices.ContainsFunc(plan.Elections, func(e triage.Election) bool { return e.Topic == topic })
 }
 
 // leaveUnsearched adds partitions to [operate.Election.Unsearched].
@@ -231,24 +240,29 @@ func (plan *Plan) leaveUnsearched(elections ...triage.Election) {
 	plan.note.Unsearched = lo.UniqBy(all, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
 }
 
-// logEnd describes the winner's log.
+// logEnd describes the winner's log, without its fork.
 func (plan *Plan) logEnd(e triage.Election) operate.LogEnd {
-	p, _ := health.Find(plan.s, e.PartitionID)
 	return operate.LogEnd{
 		PartitionID: e.PartitionID,
 		Offset:      e.Logs[0].End.Value,
-		Epoch:       p.LeaderEpoch,
+		Epoch:       plan.s.Partition(e.Topic, e.Partition).LeaderEpoch,
 		LastEpoch:   e.Logs[0].LastEpoch.Value,
-		Fork:        lossOffset(p),
 	}
 }
 
-// lossOffset returns the lowest offset from which a running replica keeps lost records, or nil if none does. The winner
-// has those records too, or else [refuseConflict] would have blocked it.
-func lossOffset(p health.Partition) *int64 {
+// fork returns the lowest offset from which a previous leader is known to have lacked the winner's records, or nil.
+func (plan *Plan) fork(e triage.Election) *int64 {
+	// The winner has what a running replica keeps, or else [refuseConflict] would have blocked it.
+	p, _ := health.Find(plan.s, e.PartitionID)
 	offsets := lo.FilterMap(p.Replicas, func(id int32, _ int) (int64, bool) {
-		return p.Snapshot.States[id].Stopped[p.PartitionID()].From, p.KeepsLostRecords(id)
+		return plan.s.States[id].Stopped[e.PartitionID].From, p.KeepsLostRecords(id)
 	})
+	offsets = append(offsets, plan.ends.givenUp(p, e.Logs[0])...)
+	for _, end := range plan.replaced[e.PartitionID] {
+		if end.Fork != nil {
+			offsets = append(offsets, *end.Fork)
+		}
+	}
 	if len(offsets) == 0 {
 		return nil
 	}

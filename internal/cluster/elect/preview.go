@@ -137,7 +137,7 @@ func (plan *Plan) applicationRisks() (risks []string) {
 			return p.Topic.UncleanElection && !p.HasLeader() && search.Source(p.PartitionID()) != kafka.None
 		}))
 
-	if plan.electsCoordinators() {
+	if plan.elects(txn.StateTopic) {
 		elected := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
 		add("The offline replicas of %s can return with open transactions. Aborted records can become visible there, "+
 			"unless their producers stay stopped until the brokers are back and this command has run again.",

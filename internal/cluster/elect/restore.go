@@ -64,8 +64,12 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 	}
 
 	r.MinISR = map[string]kafka.Value[int32]{}
+	var changed []string
 	for _, m := range note.MinISR {
-		if t := s.Topic(m.Topic); t == nil || t.MinISR != kafka.Known(m.Lowered) {
+		if t := s.Topic(m.Topic); !m.IsInEffect(t) {
+			if t != nil && t.MinISR != kafka.Known(m.Original) {
+				changed = append(changed, m.Topic)
+			}
 			continue
 		}
 		if !m.Restorable(&after) {
@@ -73,6 +77,10 @@ func PlanRestore(s *kafka.Snapshot, note *operate.Election) (r Restore, err erro
 				m.Topic, m.Original, advice.Step{Kind: advice.Status})
 		}
 		r.MinISR[m.Topic] = m.Restored(s)
+	}
+	if len(changed) > 0 {
+		r.risks = append(r.risks, fmt.Sprintf("min.insync.replicas of %s has been changed since the election, and is not "+
+			"restored.", textutil.JoinFirst(changed)))
 	}
 
 	for _, o := range note.Orders {

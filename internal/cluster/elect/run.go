@@ -202,18 +202,26 @@ func (r *run) conclude(ctx context.Context) (err error) {
 	return r.journal.store(ctx, r.client, &r.note, r.ends)
 }
 
+// withdrawWaiting restores the ends of the partitions that were not elected, so that none of their records is given up.
+func (r *run) withdrawWaiting() {
+	waiting := lo.KeyBy(r.waiting, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
+	r.note.Ends = slices.DeleteFunc(r.note.Ends, func(end operate.LogEnd) bool {
+		return lo.HasKey(waiting, end.PartitionID) && end.Epoch == r.s.Partition(end.Topic, end.Partition).LeaderEpoch
+	})
+	for id := range waiting {
+		key := partitionKey{r.s.Topic(id.Topic).EncodedID(), id.Partition}
+		r.ends[key] = r.endsBefore[key]
+		r.note.Ends = append(r.note.Ends, r.replaced[id]...)
+	}
+	slices.SortFunc(r.note.Ends, operate.CompareEnds)
+}
+
 // forgetWithheld removes from the note what the run has not carried out.
 func (r *run) forgetWithheld() {
-	if r.electsCoordinators() && !r.withheld[txn.StateTopic] {
+	if r.elects(txn.StateTopic) && !r.withheld[txn.StateTopic] {
 		r.leaveUnsearched(r.waiting...)
 	}
-	for _, e := range r.waiting {
-		r.ends.withdraw(r.s, r.logEnd(e))
-	}
-	withheld := lo.Keyify(r.result.Withheld)
-	r.note.Ends = slices.DeleteFunc(r.note.Ends, func(end operate.LogEnd) bool {
-		return lo.HasKey(withheld, end.PartitionID) && end.Epoch == r.s.Partition(end.Topic, end.Partition).LeaderEpoch
-	})
+	r.withdrawWaiting()
 	unlowered := lo.Keyify(r.unlowered)
 	r.note.MinISR = slices.DeleteFunc(r.note.MinISR, func(m operate.MinISR) bool { return lo.HasKey(unlowered, m) })
 }

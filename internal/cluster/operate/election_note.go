@@ -65,8 +65,8 @@ type LogEnd struct {
 	Epoch  int32 `json:"epoch"`
 	// LastEpoch is the leader epoch of the winner's last record.
 	LastEpoch int32 `json:"lastEpoch"`
-	// Fork is set if the winner is known to have records that the previous leader had lost. It is the offset from which
-	// that leader may have written other records, which have a higher leader epoch than LastEpoch.
+	// Fork is set if the winner is known to have records that a previous leader has lacked. It is the offset from which
+	// that leader may have written other records. Only a commit in LastEpoch proves that a group has not read those.
 	Fork *int64 `json:"fork,omitempty"`
 }
 
@@ -86,7 +86,7 @@ func (e LogEnd) Limit(epoch int32) int64 {
 	switch {
 	case epoch > max(e.Epoch, -1): // the group has read records from after the election
 		return math.MaxInt64
-	case e.Fork != nil && (epoch < 0 || epoch > e.LastEpoch):
+	case e.Fork != nil && (epoch < 0 || epoch != e.LastEpoch):
 		return min(*e.Fork, e.Offset)
 	}
 	return e.Offset

@@ -23,6 +23,13 @@ type MinISR struct {
 	Lowered   int32 `json:"lowered"`
 }
 
+// IsInEffect reports whether the topic still has a lowered value. That is not always Lowered, because a run records its
+// value before it replaces the one of an earlier run. t may be nil.
+func (m MinISR) IsInEffect(t *kafka.Topic) bool {
+	return t != nil && t.MinISR.Known &&
+		(t.MinISR.Value == m.Lowered || m.Lowered < t.MinISR.Value && t.MinISR.Value < m.Original)
+}
+
 // Restorable reports whether the topic would accept writes with its original min.insync.replicas, or is gone.
 func (m MinISR) Restorable(s *kafka.Snapshot) bool {
 	t := s.Topic(m.Topic)

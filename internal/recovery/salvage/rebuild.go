@@ -378,7 +378,7 @@ func (s *salvageRun) restoreDurability(ctx context.Context) error {
 	values := map[string]kafka.Value[int32]{}
 	for _, m := range restorable {
 		// If somebody has changed the value since it was lowered, keep their value.
-		if t := s.Snapshot.Topic(m.Topic); t != nil && t.OwnMinISR && t.MinISR == kafka.Known(m.Lowered) {
+		if t := s.Snapshot.Topic(m.Topic); m.IsInEffect(t) && t.OwnMinISR {
 			values[m.Topic] = m.Restored(s.Snapshot)
 		}
 	}
