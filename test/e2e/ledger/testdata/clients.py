@@ -18,9 +18,9 @@ TOPICS = ["orders", "debits", "credits"]
 PAUSES = {"every10ms": 0.01, "every100ms": 0.1}
 
 # Behind a silent link, the clients try the unreachable brokers in turn. aiokafka would wait 40 s for each request or
-# connection, and librdkafka 30 s for each connection.
+# connection, and librdkafka 30 s for each connection and 60 s for each request on an open one.
 AIOKAFKA = {"bootstrap_servers": BOOTSTRAP, "request_timeout_ms": 10_000}
-LIBRDKAFKA = {"bootstrap.servers": BOOTSTRAP, "socket.connection.setup.timeout.ms": 5000}
+LIBRDKAFKA = {"bootstrap.servers": BOOTSTRAP, "socket.connection.setup.timeout.ms": 5000, "socket.timeout.ms": 10_000}
 
 
 def now():
