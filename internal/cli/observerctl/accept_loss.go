@@ -31,7 +31,8 @@ type AcceptLossOutcome struct {
 
 type acceptLossOptions struct {
 	cmdutil.Changer
-	outcome AcceptLossOutcome
+	skipGroups []string
+	outcome    AcceptLossOutcome
 }
 
 // NewAcceptLoss returns the accept-loss command.
@@ -45,10 +46,11 @@ stopped replica, which offsets it will delete and which directory has them. To r
 'observerctl status'.
 
 After you confirm, it ends the transactions whose markers are lost, rewinds the stopped groups that may have read the
-records, and lets the replicas follow their leaders. No broker restarts.
+records, and lets the replicas follow their leaders. No broker restarts. If such a group has members, the replicas stay
+stopped.
 The decision covers only these replicas under their present leaders.
 
-It exits with 1 if a replica stays stopped, if a group or a transaction is left, if a producer has already ended one
+It exits with 1 if a replica stays stopped, if a transaction is left, if a producer has already ended one
 in the wrong way, or if writes still fail. If it is interrupted, run it again.
 With the full profile, use 'observerctl salvage'.
 
@@ -63,6 +65,7 @@ ACLs of 'observerctl status'. If a transaction hangs, it requires the ACLs of 'o
 		},
 	}
 	o.AddFlags(cmd)
+	cmdutil.AddSkipGroupFlag(cmd.Flags(), &o.skipGroups)
 	return cmd
 }
 
@@ -82,6 +85,7 @@ func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection
 		return reportNothingToAccept(env, s)
 	}
 	if err == nil {
+		plan.SkipGroups = o.skipGroups
 		err = plan.ReadDetails(ctx, client)
 	}
 	o.outcome.Replicas, o.outcome.Rewinds = slices.Concat(plan.Replicas, plan.Blocked), plan.Rewinds
@@ -193,16 +197,10 @@ func printSentence(env *cmdutil.Env, format string, names []string) {
 func (o *acceptLossOptions) printGroups(env *cmdutil.Env) (needsAttention bool, err error) {
 	r := &o.outcome.Result
 	err = printRewinds(env, r.Rewinds, "rewound")
-	failed := r.Failed
-	if len(failed) > 0 {
-		fmt.Fprintf(env.Out, "These groups were not rewound, and may skip new records: %s. Stop their consumers, and set "+
-			"the new commits above with kafka-consumer-groups.sh --reset-offsets.\n",
-			textutil.Sanitize(textutil.JoinAnd(failed)))
-	}
 	if len(r.Unchecked) > 0 {
 		names := lo.Map(r.Unchecked, func(id kafka.PartitionID, _ int) string { return id.String() })
 		fmt.Fprintf(env.Out, "The groups of %s were not checked, because their coordinators reject writes. Reset each "+
 			"group that has read deleted records to the first deleted offset.\n", textutil.JoinFirst(names))
 	}
-	return len(failed)+len(r.Unchecked) > 0, err
+	return len(r.Unchecked) > 0, err
 }

@@ -79,7 +79,7 @@ func TestThePlanSaysThatACompactedLogMayStartOver(t *testing.T) {
 
 func isObserverKey(key, _ string) bool { return strings.HasPrefix(key, "observer.") }
 
-func TestAcceptLossNamesARunningGroup(t *testing.T) {
+func TestAcceptLossDeletesNothingWhileAGroupWouldSkipRecords(t *testing.T) {
 	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
 		c.Diverge()
 		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
@@ -90,6 +90,13 @@ func TestAcceptLossNamesARunningGroup(t *testing.T) {
 		outcome := runAcceptLoss(c, exit.Failed, "")
 
 		require.Equal(c.T, []string{"running"}, outcome.Failed)
+		require.Len(c.T, c.Records("orders", 0, 4), 5)
+		c.Run(exit.Failed, "status")
+
+		runAcceptLoss(c, exit.Done, "--skip-group running")
+
+		require.EqualValues(c.T, 4, c.CommittedOffset("running", "orders", 0))
+		c.Run(exit.Done, "status")
 	})
 }
 

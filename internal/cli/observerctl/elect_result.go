@@ -29,7 +29,7 @@ func (o *electOptions) printResult(env *cmdutil.Env, plan *elect.Plan) error {
 	}
 	if r.Failing > 0 {
 		fmt.Fprintf(env.Out, "writes still fail on %s\n", textutil.Count(r.Failing, "partition"))
-	} else if len(plan.Elections)+len(plan.MinISR) > 0 {
+	} else if len(plan.Elections)+len(plan.MinISR) > 0 && !r.Unchecked {
 		fmt.Fprintln(env.Out, "writes work again on these partitions")
 	}
 	fmt.Fprintf(env.Out, "Until the settings are restored, the cluster is not healthy; %s shows the next steps.\n",

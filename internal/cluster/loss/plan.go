@@ -46,6 +46,8 @@ type Plan struct {
 	// Hanging lists the transactions whose markers are lost, and that the run ends.
 	Hanging   []txn.Open
 	Overruled Overruled
+	// SkipGroups are not rewound. The caller sets it before [Plan.ReadDetails].
+	SkipGroups []string
 
 	s                *kafka.Snapshot
 	endsTransactions bool
@@ -149,7 +151,7 @@ func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) error {
 		return nil
 	}
 
-	groups, _ := plan.repair(client, plan.s).Plan(ctx, nil)
+	groups, _ := plan.repair(client, plan.s).Plan(ctx, plan.SkipGroups)
 	plan.Rewinds = group.Rewinds(groups)
 	all := kafka.ToReadGroups(kafka.Wildcard)
 	missing, err := client.MissingPermissions(ctx, append(kafka.ToReadGroups(client.ListGroups(ctx, plan.s)...), all...))

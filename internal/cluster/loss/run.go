@@ -73,6 +73,10 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 		steps.Question = "Delete these records for good?"
 		steps.Risks = []string{"These records were committed, and no leader has them. Copy the directories first if you " +
 			"need them. Stop the consumers too, because a group with members cannot be rewound."}
+		if len(plan.SkipGroups) > 0 {
+			steps.Risks = append(steps.Risks, fmt.Sprintf("These groups are not rewound, and can skip new records: %s.",
+				textutil.Sanitize(textutil.JoinFirst(plan.SkipGroups))))
+		}
 		if slices.ContainsFunc(plan.Replicas, func(r Replica) bool { return r.MayStartOver }) {
 			steps.Risks = append(steps.Risks, "The replicas of compacted topics may copy their whole logs again. They keep "+
 				"the old segments until they have, which takes disk space.")
@@ -89,8 +93,13 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 			result.Unchecked = lo.Reject(repair.Partitions(), func(id kafka.PartitionID, _ int) bool {
 				return health.IsWritable(s, id)
 			})
-			groups, err := repair.RewindIdle(ctx, nil)
+			groups, err := repair.RewindIdle(ctx, plan.SkipGroups)
 			result.Rewinds, result.Failed = group.Rewinds(groups), group.Failed(groups)
+			if err == nil && len(result.Failed) > 0 {
+				return fmt.Errorf("the replicas stay stopped, because these groups could not be rewound, and would skip "+
+					"records: %s. Stop their consumers, or accept that with --skip-group",
+					textutil.Sanitize(textutil.JoinFirst(result.Failed)))
+			}
 			return err
 		})
 	}

@@ -27,7 +27,7 @@ func checkElectionOpen(f *Facts) *Finding {
 		finding.Explain("The election has taken %s off the observer list.", textutil.Brokers(unlisted))
 	}
 	lowered := lo.FilterMap(note.MinISR, func(m operate.MinISR, _ int) (string, bool) {
-		return m.Topic, !f.Snapshot.MayHide(m.Topic)
+		return m.Topic, m.IsInEffect(f.Snapshot.Topic(m.Topic))
 	})
 	if len(lowered) > 0 {
 		finding.Explain("min.insync.replicas is lowered on %s.", textutil.Sanitize(textutil.JoinFirst(lowered)))
