@@ -92,21 +92,6 @@ func (ends electedEnds) entry(t *kafka.Topic, partition, epoch int32) (*kafka.El
 	return &ends[key][i], ends[key]
 }
 
-// givenUp returns the offsets from which earlier elections have given up records of a log.
-func (ends electedEnds) givenUp(p health.Partition, log kafka.Log) (offsets []int64) {
-	for _, end := range ends[partitionKey{p.Topic.EncodedID(), p.ID}] {
-		common := end.End
-		if !end.Winner.Known {
-			common = min(common, log.EndOf(end.LastEpoch))
-		}
-		common = max(common, log.Start.Value)
-		if mayHaveLed := end.Epoch < p.LeaderEpoch; mayHaveLed && common < log.EndOf(end.Epoch) {
-			offsets = append(offsets, common)
-		}
-	}
-	return offsets
-}
-
 // add records a planned election. It applies only under its winner, because an old leader may return first.
 func (ends electedEnds) add(s *kafka.Snapshot, e triage.Election) {
 	winner := e.Logs[0]

@@ -45,7 +45,7 @@ type groupState struct {
 
 // repair compares the groups with the recorded ends. It reports each group that contradicts them.
 func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, onContradiction func(group string)) group.Repair {
-	ends := operate.LogEnds(lo.GroupBy(plan.note.Ends, func(e operate.LogEnd) kafka.PartitionID { return e.PartitionID }))
+	ends := operate.GroupEnds(plan.note.OpenEnds())
 	return group.Repair{
 		Coordinators: group.NewCoordinators(client, s),
 		To:           ends.FirstLost,
@@ -168,9 +168,9 @@ func (r *run) checkGroupsAgain(ctx context.Context) (err error) {
 
 // groupsLeft returns the groups that could still skip records in a partition that has been elected.
 func (r *run) groupsLeft() []string {
-	withheld := lo.Keyify(r.result.Withheld)
+	ends := operate.GroupEnds(r.note.OpenEnds())
 	groups := lo.Reject(lo.Values(r.groups.latest), func(g group.Group, _ int) bool {
-		isWithheld := func(c group.Change) bool { return lo.HasKey(withheld, c.PartitionID) }
+		isWithheld := func(c group.Change) bool { return !lo.HasKey(ends, c.PartitionID) }
 		return len(g.Changes) > 0 && lo.EveryBy(g.Changes, isWithheld)
 	})
 	return slices.Sorted(slices.Values(group.Failed(groups)))

@@ -55,8 +55,7 @@ type Plan struct {
 	list    kafka.ConfigUpdates
 	reorder []kafka.Assignment
 	losses  []safety.Loss
-	// replaced holds the note's ends that the elections supersede, and endsBefore the entries as they were stored.
-	replaced   operate.LogEnds
+	// endsBefore holds the entries without the planned elections.
 	endsBefore electedEnds
 	// unselected are the elections that the operator has left out.
 	unselected []triage.Election
@@ -191,24 +190,26 @@ func (plan *Plan) record() {
 	if len(plan.Elections) == 0 {
 		return
 	}
-	// The groups may have consumed new records beyond the earlier ends since. But a transaction in a partition that is
-	// elected only now can still be one that its coordinator has lost. And a new group coordinator may lack the rewinds.
-	if note.IsFinished(plan.s) && !plan.elects(group.OffsetsTopic) {
-		note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool { return end.Topic != txn.StateTopic })
+	if note.IsFinished(plan.s) {
+		note.MayLackRewinds = false
+		for i, end := range note.Ends {
+			// A transaction in a partition that is elected only now can still be one that its coordinator has lost.
+			note.Ends[i].Repaired = end.Topic != txn.StateTopic
+		}
 	}
+	note.MayLackRewinds = note.MayLackRewinds || plan.elects(group.OffsetsTopic)
 	note.Elected, note.Checked, note.Groups = false, false, nil
-	// An earlier end still applies if the winner has records from after that election.
+
+	// An interrupted run may have planned the same elections.
 	elected := lo.KeyBy(plan.Elections, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
-	var replaced []operate.LogEnd
-	replaced, note.Ends = lo.FilterReject(note.Ends, func(end operate.LogEnd, _ int) bool {
-		e, found := elected[end.PartitionID]
-		return found && e.Logs[0].LastEpoch.Value <= end.Epoch
+	note.Ends = slices.DeleteFunc(note.Ends, func(end operate.LogEnd) bool {
+		return lo.HasKey(elected, end.PartitionID) && !plan.s.Partition(end.Topic, end.Partition).HadLeaderSince(end.Epoch)
 	})
-	plan.replaced = lo.GroupBy(replaced, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
+	earlier := operate.GroupEnds(note.Ends)
 	plan.endsBefore = plan.ends.clone()
 	for _, e := range plan.Elections {
 		end := plan.logEnd(e)
-		end.Fork = plan.fork(e)
+		end.Fork = plan.fork(e, earlier[e.PartitionID])
 		note.Ends = append(note.Ends, end)
 		note.Offline = sortedUnion(note.Offline, e.Offline)
 		plan.ends.add(plan.s, e)
@@ -251,16 +252,15 @@ func (plan *Plan) logEnd(e triage.Election) operate.LogEnd {
 }
 
 // fork returns the lowest offset from which a previous leader is known to have lacked the winner's records, or nil.
-func (plan *Plan) fork(e triage.Election) *int64 {
+func (plan *Plan) fork(e triage.Election, earlier []operate.LogEnd) *int64 {
 	// The winner has what a running replica keeps, or else [refuseConflict] would have blocked it.
 	p, _ := health.Find(plan.s, e.PartitionID)
 	offsets := lo.FilterMap(p.Replicas, func(id int32, _ int) (int64, bool) {
 		return plan.s.States[id].Stopped[e.PartitionID].From, p.KeepsLostRecords(id)
 	})
-	offsets = append(offsets, plan.ends.givenUp(p, e.Logs[0])...)
-	for _, end := range plan.replaced[e.PartitionID] {
-		if end.Fork != nil {
-			offsets = append(offsets, *end.Fork)
+	for _, end := range earlier {
+		if offset, isGivenUp := end.ForkOf(e.Logs[0]); isGivenUp {
+			offsets = append(offsets, offset)
 		}
 	}
 	if len(offsets) == 0 {

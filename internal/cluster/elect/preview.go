@@ -66,7 +66,7 @@ func (plan *Plan) examineTransactions(ctx context.Context, search txn.Search) er
 	}
 	plan.preview.transactional = txn.PartitionsOf(producers)
 	transactional := lo.Keyify(plan.preview.transactional)
-	for _, end := range slices.Concat(plan.note.Ends, plan.note.Unsearched) {
+	for _, end := range slices.Concat(plan.note.OpenEnds(), plan.note.Unsearched) {
 		if !plan.wasFinished && plan.s.LeaderOf(end.PartitionID) != kafka.None && lo.HasKey(transactional, end.PartitionID) {
 			open, err := search.OpenAtEndOf(ctx, end.PartitionID, end.Epoch)
 			if err != nil {

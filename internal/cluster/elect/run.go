@@ -202,18 +202,20 @@ func (r *run) conclude(ctx context.Context) (err error) {
 	return r.journal.store(ctx, r.client, &r.note, r.ends)
 }
 
-// withdrawWaiting restores the ends of the partitions that were not elected, so that none of their records is given up.
+// withdrawWaiting removes the ends of the elections that have not taken place, so that no records are given up there.
+// They stay if the topic allows unclean elections, because Kafka then elects the winner by itself.
 func (r *run) withdrawWaiting() {
-	waiting := lo.KeyBy(r.waiting, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
-	r.note.Ends = slices.DeleteFunc(r.note.Ends, func(end operate.LogEnd) bool {
-		return lo.HasKey(waiting, end.PartitionID) && end.Epoch == r.s.Partition(end.Topic, end.Partition).LeaderEpoch
-	})
-	for id := range waiting {
-		key := partitionKey{r.s.Topic(id.Topic).EncodedID(), id.Partition}
-		r.ends[key] = r.endsBefore[key]
-		r.note.Ends = append(r.note.Ends, r.replaced[id]...)
+	epochs := map[kafka.PartitionID]int32{}
+	for _, e := range r.waiting {
+		if t := r.s.Topic(e.Topic); !t.UncleanElection {
+			key := partitionKey{t.EncodedID(), e.Partition}
+			r.ends[key], epochs[e.PartitionID] = r.endsBefore[key], r.logEnd(e).Epoch
+		}
 	}
-	slices.SortFunc(r.note.Ends, operate.CompareEnds)
+	r.note.Ends = slices.DeleteFunc(r.note.Ends, func(end operate.LogEnd) bool {
+		epoch, isWithdrawn := epochs[end.PartitionID]
+		return isWithdrawn && end.Epoch == epoch
+	})
 }
 
 // forgetWithheld removes from the note what the run has not carried out.

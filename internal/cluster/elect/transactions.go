@@ -40,14 +40,23 @@ type transactionState struct {
 // selected, because the coordinators have to wait for those that have transactions.
 func (plan *Plan) search(client *kafka.Client, s *kafka.Snapshot) txn.Search {
 	sources, ends := map[kafka.PartitionID]int32{}, map[kafka.PartitionID]int64{}
-	for _, end := range plan.note.Ends {
+	forks := map[kafka.PartitionID][]int64{}
+	for _, end := range plan.note.OpenEnds() {
 		ends[end.PartitionID] = end.Offset // the latest election is last
+		if end.Fork != nil {
+			forks[end.PartitionID] = append(forks[end.PartitionID], *end.Fork)
+		}
 	}
 	others := lo.Reject(plan.unselected, func(e triage.Election, _ int) bool {
 		return e.Leader == kafka.None || isCoordinators(e.Topic)
 	})
 	for _, e := range slices.Concat(plan.Elections, others) {
 		sources[e.PartitionID], ends[e.PartitionID] = e.Leader, e.Logs[0].End.Value
+	}
+	for id, offsets := range forks {
+		if id.Topic == txn.StateTopic { // another coordinator has since handed out the epochs in these records again
+			ends[id] = min(ends[id], slices.Min(offsets))
+		}
 	}
 	return txn.Search{
 		Client:   client,
@@ -59,6 +68,7 @@ func (plan *Plan) search(client *kafka.Client, s *kafka.Snapshot) txn.Search {
 			return s.LeaderOf(id)
 		},
 		TruncationOffset: func(id kafka.PartitionID) (int64, bool) { return ends[id], lo.HasKey(ends, id) },
+		Restored:         lo.Keyify(lo.Keys(forks)),
 	}
 }
 

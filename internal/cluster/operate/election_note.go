@@ -30,10 +30,13 @@ type Election struct {
 	Orders []Order  `json:"orders,omitempty"`
 	MinISR []MinISR `json:"minIsr,omitempty"`
 
-	// Ends holds the ends of the winners' logs, in the order of [CompareEnds]. A partition can have one for each of its
-	// elections. Elected is set once the winners have become the leaders.
-	Ends    []LogEnd `json:"ends,omitempty"`
-	Elected bool     `json:"elected,omitempty"`
+	// Ends holds the ends of the winners' logs, in the order of [CompareEnds]. A partition has one for each of its
+	// elections, because a later one can return to any earlier log.
+	Ends []LogEnd `json:"ends,omitempty"`
+	// MayLackRewinds is set if group coordinators were elected after an end was marked as [LogEnd.Repaired].
+	MayLackRewinds bool `json:"mayLackRewinds,omitempty"`
+	// Elected is set once the winners have become the leaders.
+	Elected bool `json:"elected,omitempty"`
 	// Checked is set once all groups were compared with Ends. Groups then lists those that could not be rewound.
 	Checked bool     `json:"checked,omitempty"`
 	Groups  []string `json:"groups,omitempty"`
@@ -68,6 +71,20 @@ type LogEnd struct {
 	// Fork is set if the winner is known to have records that a previous leader has lacked. It is the offset from which
 	// that leader may have written other records. Only a commit in LastEpoch proves that a group has not read those.
 	Fork *int64 `json:"fork,omitempty"`
+	// Repaired is set if an earlier run has left no group or transaction to repair.
+	Repaired bool `json:"repaired,omitempty"`
+}
+
+// OpenEnds returns the ends that the groups and transactions have to be compared with. The others are omitted, because
+// a commit without a leader epoch does not show that its group has since read new records.
+func (e *Election) OpenEnds() []LogEnd {
+	return lo.Filter(e.Ends, func(end LogEnd, _ int) bool { return !end.Repaired || e.MayLackRewinds })
+}
+
+// ForkOf returns the offset from which this election has given up records of another log, or false if it has not.
+func (e LogEnd) ForkOf(log kafka.Log) (int64, bool) {
+	common := max(min(e.Offset, log.EndOf(e.LastEpoch)), log.Start.Value)
+	return common, common < log.EndOf(e.Epoch)
 }
 
 // CompareEnds orders ends by partition, and then from the earliest election to the latest.
@@ -94,6 +111,11 @@ func (e LogEnd) Limit(epoch int32) int64 {
 
 // LogEnds groups ends by partition.
 type LogEnds map[kafka.PartitionID][]LogEnd
+
+// GroupEnds keeps the order of each partition's ends.
+func GroupEnds(ends []LogEnd) LogEnds {
+	return lo.GroupBy(ends, func(e LogEnd) kafka.PartitionID { return e.PartitionID })
+}
 
 // Limit returns the lowest [LogEnd.Limit] of a partition.
 func (ends LogEnds) Limit(id kafka.PartitionID, epoch int32) int64 {

@@ -74,7 +74,7 @@ func lastEnds(entries []kafka.ElectedEnd) map[endKey]kafka.EpochEnd {
 	return last
 }
 
-// Pack returns a smaller note with the same content. It must be stored together with the given entries.
+// Pack returns a smaller note without the repaired ends. It must be stored together with the given entries.
 func (e *Election) Pack(s *kafka.Snapshot, entries []kafka.ElectedEnd) *Election {
 	orders := lo.GroupBy(e.Orders, func(o Order) string { return o.Topic })
 	minISR := lo.KeyBy(e.MinISR, func(m MinISR) string { return m.Topic })
@@ -99,7 +99,7 @@ func (e *Election) Pack(s *kafka.Snapshot, entries []kafka.ElectedEnd) *Election
 			gap := int32(-1)
 			end, hasEnd := ends[o.PartitionID]
 			entry, hasEntry := last[endKey{t.EncodedID(), o.Partition}]
-			if hasEnd && hasEntry && end.Fork == nil && end.LastEpoch <= end.Epoch &&
+			if hasEnd && hasEntry && end.Fork == nil && !end.Repaired && end.LastEpoch <= end.Epoch &&
 				entry == (kafka.EpochEnd{Epoch: end.Epoch, End: end.Offset}) {
 				gap = end.Epoch - end.LastEpoch
 				packed[end] = true
@@ -117,7 +117,7 @@ func (e *Election) Pack(s *kafka.Snapshot, entries []kafka.ElectedEnd) *Election
 	rest.Packed = p
 	rest.Orders = lo.Filter(e.Orders, func(o Order, _ int) bool { return lo.HasKey(orders, o.Topic) })
 	rest.MinISR = lo.Filter(e.MinISR, func(m MinISR, _ int) bool { return lo.HasKey(minISR, m.Topic) })
-	rest.Ends = lo.Filter(e.Ends, func(end LogEnd, _ int) bool { return !packed[end] })
+	rest.Ends = lo.Filter(e.Ends, func(end LogEnd, _ int) bool { return !packed[end] && !end.Repaired })
 	withEnds := lo.KeyBy(rest.Ends, func(end LogEnd) string { return end.Topic })
 	rest.TopicIDs = lo.PickBy(e.TopicIDs, func(topic string, _ uuid.UUID) bool {
 		return lo.HasKey(orders, topic) || lo.HasKey(minISR, topic) || lo.HasKey(withEnds, topic)

@@ -98,6 +98,8 @@ type Search struct {
 	Source func(kafka.PartitionID) int32
 	// TruncationOffset returns the first lost offset of a partition, or false if the partition has lost nothing.
 	TruncationOffset func(kafka.PartitionID) (int64, bool)
+	// Restored is the set of partitions whose logs have records that a previous leader has lacked.
+	Restored map[kafka.PartitionID]struct{}
 	// Lost visits the lost batches of [StateTopic]. It may be nil.
 	Lost func(visit func(recordbatch.Batch) error) error
 }
@@ -210,6 +212,7 @@ func (s Search) isTruncated(id kafka.PartitionID) bool {
 // classify compares an open transaction with its coordinator's records, and fills in its outcome and whether it hangs.
 func (s Search) classify(ctx context.Context, h *history, o *Open) error {
 	o.TransactionalID, o.sharesEpoch = h.id, !h.hasOwnEpochs()
+	o.isRestored = lo.HasKey(s.Restored, o.PartitionID)
 	markerFollows := h.active != nil && h.active.partitions[o.PartitionID]
 	if markerFollows && h.markerEpoch < int(o.ProducerEpoch) {
 		o.Stuck = h.id

@@ -53,6 +53,8 @@ type Transaction struct {
 
 	// writtenAt is the [leaderTime] of the first batch.
 	writtenAt kafka.Value[int64]
+	// isRestored is set in a partition of [Search.Restored]. The coordinator may have lost the transaction long ago.
+	isRestored bool
 	// previous holds the producer's markers before FirstOffset. They distinguish transactions that share a producer epoch.
 	previous trail
 }
@@ -340,7 +342,7 @@ func (h *history) outcomeOf(a *attempt, t Transaction) Outcome {
 	switch {
 	case a == nil, a.lostAbort && a.keptCommit:
 		return Unknown
-	case (a.first.lost || a.first.afterLoss) && !h.isSame(a, t):
+	case (a.first.lost || a.first.afterLoss || t.isRestored) && !h.isSame(a, t):
 		return Unknown // the attempt may be another transaction that reused the epoch
 	}
 	return a.outcome
