@@ -2,9 +2,7 @@ package smoke
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"os/exec"
@@ -192,12 +190,9 @@ func checkLinks(w workspace, home string) error {
 
 // fileDigest returns the SHA-256 of a file, as sha256:HEX.
 func fileDigest(name string) (string, error) {
-	file, err := safefs.OpenFollowing(name)
+	digest, _, err := safefs.Digest(name)
 	if err != nil {
 		return "", errkind.Invalid.Wrap(err)
 	}
-	defer file.Close()
-	sum := sha256.New()
-	_, err = io.Copy(sum, file)
-	return fmt.Sprintf("sha256:%x", sum.Sum(nil)), err
+	return "sha256:" + digest, nil
 }

@@ -21,11 +21,14 @@ func JoinIDs(ids []int32) string {
 }
 
 // Brokers formats ids as "broker 1" or "brokers 1 and 2".
-func Brokers(ids []int32) string {
-	if len(ids) == 1 {
-		return fmt.Sprintf("broker %d", ids[0])
+func Brokers(ids []int32) string { return Nodes("broker", ids) }
+
+// Nodes formats ids as "observer 4" or "observers 4 and 5".
+func Nodes(role string, ids []int32) string {
+	if len(ids) != 1 {
+		role += "s"
 	}
-	return "brokers " + JoinIDs(ids)
+	return role + " " + JoinIDs(ids)
 }
 
 // JoinAnd formats words as "a, b and c".

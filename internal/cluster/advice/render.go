@@ -205,7 +205,7 @@ func (s Step) Instruction(c Connection) string {
 		if len(t.Controllers) == 0 {
 			return "start the offline controllers"
 		}
-		return "start " + nodes("controller", t.Controllers)
+		return "start " + textutil.Nodes("controller", t.Controllers)
 	case AddReplicas:
 		return "add replicas to " + textutil.JoinFirst(t.Topics)
 	case RemoveThrottle:
@@ -437,7 +437,7 @@ func (f Forecast) WritesText() string {
 	var parts []string
 	if len(f.StalledObservers) > 0 {
 		parts = append(parts, fmt.Sprintf("writes may resume on %s, but %s %s stalled on other partitions",
-			partitions(f.WritesMayResume), nodes("observer", f.StalledObservers),
+			partitions(f.WritesMayResume), textutil.Nodes("observer", f.StalledObservers),
 			english.PluralWord(len(f.StalledObservers), "is", "are")))
 	}
 	if f.WritesResume > 0 {
@@ -543,11 +543,6 @@ func (p Procedure) renderUndo(c Connection) []string {
 // join joins the parts that are not empty.
 func join(separator string, parts ...string) string {
 	return strings.Join(lo.Without(parts, ""), separator)
-}
-
-// nodes formats "controller 101" or "controllers 101 and 102".
-func nodes(role string, ids []int32) string {
-	return english.PluralWord(len(ids), role, role+"s") + " " + textutil.JoinIDs(ids)
 }
 
 func partitions(n int) string { return textutil.Count(n, "partition") }

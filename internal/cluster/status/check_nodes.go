@@ -232,9 +232,9 @@ func describeBrokers(f *Facts, brokers []int32) string {
 	return joinTruncated(lo.Map(lo.PartitionBy(brokers, placeOf), func(ids []int32, _ int) string {
 		shared := placeOf(ids[0])
 		if shared.rack == "" {
-			return Nodes(shared.role, ids)
+			return textutil.Nodes(shared.role, ids)
 		}
-		return fmt.Sprintf("%s (rack %s)", Nodes(shared.role, ids), shared.rack)
+		return fmt.Sprintf("%s (rack %s)", textutil.Nodes(shared.role, ids), shared.rack)
 	}))
 }
 
@@ -245,7 +245,7 @@ func checkControllerOffline(f *Facts) *Finding {
 		return nil
 	}
 	finding := &Finding{Nodes: ids, Summary: Subject("controller", ids, "is", "are") + " offline"}
-	finding.Explain("Offline: %s.", Nodes("controller", ids))
+	finding.Explain("Offline: %s.", textutil.Nodes("controller", ids))
 	return finding.Advise(advice.StartControllers, advice.Targets{Controllers: ids},
 		advice.Forecast{Condition: f.Extension.StartCondition, Lossless: true})
 }

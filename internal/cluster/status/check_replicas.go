@@ -306,5 +306,5 @@ func describeAlike(faults []fault) string {
 	if cause != "" {
 		text += ": " + cause
 	}
-	return sentence(Nodes(roleName[faults[0].observer], brokersOf(faults)) + " " + text)
+	return sentence(textutil.Nodes(roleName[faults[0].observer], brokersOf(faults)) + " " + text)
 }

@@ -25,12 +25,7 @@ func joinTruncated(names []string) string {
 
 // Subject begins a sentence: "Observers 4 and 5 have".
 func Subject(kind string, ids []int32, one, more string) string {
-	return Nodes(kind, ids) + " " + plural(len(ids), one, more)
-}
-
-// Nodes formats "observers 4 and 5".
-func Nodes(kind string, ids []int32) string {
-	return kind + plural(len(ids), " ", "s ") + textutil.JoinIDs(ids)
+	return textutil.Nodes(kind, ids) + " " + plural(len(ids), one, more)
 }
 
 // anyOf formats "4 or 5".

@@ -110,7 +110,8 @@ func (d *diagnosis) checkRecordsUnsaved(f *status.Facts) *status.Finding {
 	finding.Summary = "a replica could not save records, and has stopped"
 	return finding.Explain("%s could not save records of %s, so only the logs have them. %s exports them, and then "+
 		"copies each partition in full. To avoid that copy, first free disk space or raise %s. Saving is retried.",
-		status.Nodes("Broker", brokers), textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage}, kafka.SavedMaxBytesKey)
+		textutil.Nodes("Broker", brokers), textutil.JoinFirst(names), advice.Step{Kind: advice.Salvage},
+		kafka.SavedMaxBytesKey)
 }
 
 func checkQuorumReduced(f *status.Facts) *status.Finding {

@@ -31,7 +31,7 @@ func (d *diagnosis) checkElectionDue(f *status.Facts) *status.Finding {
 	if f.Extension.IsOvertaken {
 		finding.Nodes = d.open.ReturnedEarly
 		finding.Explain("Brokers returned before the failover had elected its leaders. Unless you stop %s, a shorter log "+
-			"can win.", status.Nodes("broker", finding.Nodes))
+			"can win.", textutil.Nodes("broker", finding.Nodes))
 	}
 	if due := d.open.DueElection(f.Snapshot); due != nil {
 		return advised(f, finding, due...)

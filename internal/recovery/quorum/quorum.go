@@ -238,7 +238,7 @@ func (r *Recovery) requireStoppedVoters(ctx context.Context) error {
 	ids, hanging := running(ctx, others)
 	if len(hanging) > 0 {
 		r.warn("%s accepted a connection, but did not answer within %v; a controller that is only paused or busy is "+
-			"not fenced, and may restore the quorum by itself", nodes(hanging), probeTimeout)
+			"not fenced, and may restore the quorum by itself", textutil.Nodes("node", hanging), probeTimeout)
 	}
 	if len(ids) == 0 {
 		return nil
@@ -252,19 +252,11 @@ func (r *Recovery) requireStoppedVoters(ctx context.Context) error {
 	}
 	if survivors > voters/2 {
 		return errkind.Refused.Errorf("the quorum is not lost: %d of %d controllers survive, with %s running; "+
-			"start this one instead", survivors, voters, nodes(ids))
+			"start this one instead", survivors, voters, textutil.Nodes("node", ids))
 	}
 
 	return errkind.Refused.Errorf("other controllers must be stopped too, but found %s running; stop each, then %s",
-		nodes(ids), howToCopy("each"))
-}
-
-// nodes formats IDs as "node 1" or "nodes 1 and 2".
-func nodes(ids []int32) string {
-	if len(ids) == 1 {
-		return "node " + textutil.JoinIDs(ids)
-	}
-	return "nodes " + textutil.JoinIDs(ids)
+		textutil.Nodes("node", ids), howToCopy("each"))
 }
 
 func (r *Recovery) startListener() (err error) {
@@ -398,7 +390,7 @@ type StaleError struct {
 
 func (e *StaleError) Error() string {
 	return fmt.Sprintf("node %d has newer metadata (%s) than %s (%s), and would delete its newer topics; %s",
-		e.Newest.Node, e.Newest.End, e.Source.Dir, e.Source.End, howToCopy(nodes([]int32{e.Newest.Node})))
+		e.Newest.Node, e.Newest.End, e.Source.Dir, e.Source.End, howToCopy(textutil.Nodes("node", []int32{e.Newest.Node})))
 }
 
 func (r *Recovery) requireNewest(reports map[int32]report) error {
