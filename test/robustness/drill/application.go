@@ -51,15 +51,19 @@ type applications struct {
 	published []string
 	// decisions maps each value of a committed transaction to the coordinator's PrepareCommit record.
 	decisions map[string]segment.Record
+	// mayBeAborted contains the values whose commit was acknowledged after a hold had expired. A new coordinator can take
+	// that request for the retry of an earlier commit, although the failover has aborted the transaction.
+	mayBeAborted map[string]bool
 	// hasMarker contains the values whose commit marker has survived the incident.
 	hasMarker map[string]bool
 }
 
 func newApplications() applications {
 	return applications{
-		uncommitted: map[string]bool{},
-		decisions:   map[string]segment.Record{},
-		hasMarker:   map[string]bool{},
+		uncommitted:  map[string]bool{},
+		decisions:    map[string]segment.Record{},
+		mayBeAborted: map[string]bool{},
+		hasMarker:    map[string]bool{},
 	}
 }
 
@@ -205,6 +209,7 @@ func (d *drill) commit(p *producer) {
 	if !p.committing && d.isSimulated() {
 		p.earlierDecision = d.lastDecision(p.id).Value
 	}
+	wasRetried := p.committing
 	err := p.Commit()
 	p.committing = kerr.IsRetriable(err) && d.isSimulated() // a real client has already retried
 	if p.committing {
@@ -225,7 +230,7 @@ func (d *drill) commit(p *producer) {
 		d.acknowledged[partition] = append(d.acknowledged[partition], values...)
 		d.survivors[partition] = append(d.survivors[partition], lo.Without(values, destroyed...)...)
 		for _, value := range values {
-			d.decisions[value] = decision
+			d.decisions[value], d.mayBeAborted[value] = decision, d.holdExpired && wasRetried
 		}
 	}
 }

@@ -160,7 +160,7 @@ func (d *drill) checkShown(dir string, shown []shownRecord) error {
 			problem = "is in no file"
 		case r.isCommitted() && d.uncommitted[value]:
 			problem = "was never committed"
-		case r.Transaction == "aborted" && wasCommitted:
+		case r.Transaction == "aborted" && wasCommitted && !d.mayBeAborted[value]:
 			problem = "was not aborted"
 		}
 		if problem != "" {

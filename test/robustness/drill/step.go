@@ -232,7 +232,8 @@ func (d *drill) runInterrupted(ctx context.Context, s step) (outcome, error) {
 		return killed, nil
 	}
 	// If every partition has a leader, the failover may have finished. observerctl would refuse to repeat it.
-	if s.Kind == advice.Failover && len(d.stranded) == 0 && len(d.leaderless()) == 0 {
+	isSiteBack := len(d.stranded) == 0 || len(o.before.leaderless) == 0 && slices.ContainsFunc(d.full, d.isOnline)
+	if s.Kind == advice.Failover && isSiteBack && len(d.leaderless()) == 0 {
 		return killed, nil
 	}
 	if s.Kind == advice.Failover && d.vary(3, "operator", "the old site returns during a failover") {
