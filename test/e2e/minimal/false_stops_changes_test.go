@@ -93,16 +93,19 @@ func (s *soak) reassign() {
 
 func (s *soak) moveReplicas() {
 	for _, w := range s.writers {
-		// A move waits for an operator to delete the keys whose tombstones an observer has missed. None was lost here.
+		// A move waits for an operator to delete an old copy that has deleted keys, or whose leader has changed before it
+		// was compared. The broker must report either. No record was lost here.
 		broker := shuffled(s.random, s.replicas(w.topic))[0]
 		s.Await("the old copies are compared", func(t *assert.CollectT) {
 			for _, dir := range s.Cluster.Node(broker).LogDirs() {
 				copies, err := filepath.Glob(filepath.Join(dir, w.topic+"-0", "observer-old-copy-*"))
 				require.NoError(t, err)
-				for _, directory := range copies {
-					require.Equal(t, directory, s.ObserverState(broker)["old-keys."+w.topic+"-0"])
+				state := s.ObserverState(broker)
+				reported := lo.Intersect(copies, []string{state["old-keys."+w.topic+"-0"], state["old-copy."+w.topic+"-0"]})
+				for _, directory := range reported {
 					require.NoError(t, os.RemoveAll(directory))
 				}
+				require.ElementsMatch(t, copies, reported)
 			}
 		})
 		s.MoveToOtherLogDir(broker, w.topic)
