@@ -1,5 +1,5 @@
-// Package localtest adds to the clusters of [localkafka] what only tests need: users, simulated networks, several sets of
-// jars, dynamic quorums, migrations and damaged disks.
+// Package localtest adds to the clusters of [localkafka] what only tests need: users, simulated networks, several sets
+// of jars, dynamic quorums, migrations and damaged disks.
 package localtest
 
 import (
