@@ -27,6 +27,7 @@
 ## test-promotion: second failures on real brokers: a promoted observer loses records, a leader goes silent, settings are invalid
 ## test-elect: elections on the minimal profile, by an operator who obeys status
 ## test-refusal: replicas keep committed records through elections, promotions and restarts, on real brokers
+## test-lost-start: replicas keep the segments that a leader has lost, and delete those that it has deleted
 ## test-compaction: compaction neither hides a loss nor takes keys out of an elected log
 ## test-absence: replicas that were away notice a loss, do not stop falsely, and miss no tombstones or aborts
 ## test-stopped: a stopped replica through restarts, moves and damaged files, until accept-loss releases it
@@ -44,7 +45,7 @@
 ## test-fencing: leases while clients reach both sites, and the recovery of the controller quorum
 ## test-exhaustive: the tests that sample their inputs, with more seeds and Kafka versions, and very large clusters on the model
 ## test-fuzz: every fuzz target, with 5,000 inputs
-SHARDS = pipeline backports scala maven hosts sentinel deploy images smoke emulation patch mutants upstream broker guard operate principals minimal upgrade stock by-hand promotion elect refusal compaction absence stopped false-stops scenarios layout routine integrations failover failback ledger elections-kraft elections-zk drills fencing exhaustive fuzz
+SHARDS = pipeline backports scala maven hosts sentinel deploy images smoke emulation patch mutants upstream broker guard operate principals minimal upgrade stock by-hand promotion elect refusal lost-start compaction absence stopped false-stops scenarios layout routine integrations failover failback ledger elections-kraft elections-zk drills fencing exhaustive fuzz
 
 # The groups of ci/prerequisites that each shard needs.
 test-pipeline:     PREREQUISITES = gradle
@@ -69,6 +70,7 @@ test-by-hand:      PREREQUISITES = tests sshd
 test-promotion:    PREREQUISITES =
 test-elect:        PREREQUISITES =
 test-refusal:      PREREQUISITES =
+test-lost-start:   PREREQUISITES =
 test-compaction:   PREREQUISITES =
 test-absence:      PREREQUISITES =
 test-stopped:      PREREQUISITES =

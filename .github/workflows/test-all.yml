@@ -38,6 +38,7 @@ jobs:
           - test-elect
           - test-promotion
           - test-refusal
+          - test-lost-start
           - test-compaction
           - test-absence
           - test-stopped

@@ -24,7 +24,7 @@ import (
 // TestReplicasKeepTheSegmentsThatALeaderHasLost removes the first two segments of broker 1, and lets it lead again.
 // Broker 2 has only the first record by then, and brokers 3 and 4 have all.
 func TestReplicasKeepTheSegmentsThatALeaderHasLost(t *testing.T) {
-	tier.Shard(t, "refusal")
+	tier.Shard(t, "lost-start")
 	inBothProfiles(t, func(_ *testing.T, mode versions.Mode, start starter) {
 		const restored, givenUp = "restored", "given-up"
 		topics := []string{restored, givenUp}
@@ -78,7 +78,7 @@ func TestReplicasKeepTheSegmentsThatALeaderHasLost(t *testing.T) {
 // TestFollowersDeleteOnlyWhatALeaderHasDeleted lets broker 1 lead with a log that starts late, although it has no sign
 // of a loss.
 func TestFollowersDeleteOnlyWhatALeaderHasDeleted(t *testing.T) {
-	tier.Shard(t, "refusal")
+	tier.Shard(t, "lost-start")
 	inBothProfiles(t, func(_ *testing.T, mode versions.Mode, start starter) {
 		const damaged, purged, empty = "damaged", "purged", "empty"
 		c := newGuardedCluster(start(guardedSpec(mode)))
