@@ -16,6 +16,7 @@ import (
 	"github.com/google/renameio/v2"
 
 	"observer-patch/internal/cluster/contexts"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/statedir"
 	"observer-patch/internal/errkind"
 )
@@ -170,10 +171,8 @@ func (h Home) Down(ctx context.Context) error {
 		// which becomes free once all processes of the cluster have exited.
 		_, _ = h.send(ctx, request{Action: actionDown})
 
-		select {
-		case <-ctx.Done():
+		if !kafka.Pause(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("the cluster has not stopped (%w); kill 'observer-patch demo supervise'", ctx.Err())
-		case <-time.After(100 * time.Millisecond):
 		}
 		lock, err = h.lock()
 	}

@@ -136,22 +136,14 @@ func (c *Cluster) Configure(ctx context.Context, values map[string]*string) erro
 // Topic builds one topic of a CreateTopics request (KIP-4). assignment lists the replicas of each partition;
 // settings are name=value.
 func Topic(name string, assignment [][]int32, settings ...string) kmsg.CreateTopicsRequestTopic {
-	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic = name
-	t.NumPartitions = -1
-	t.ReplicationFactor = -1
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 	for i, replicas := range assignment {
-		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
-		a.Partition = int32(i)
-		a.Replicas = replicas
-		t.ReplicaAssignment = append(t.ReplicaAssignment, a)
+		t.ReplicaAssignment = append(t.ReplicaAssignment,
+			kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: int32(i), Replicas: replicas})
 	}
 	for _, s := range settings {
 		key, value, _ := strings.Cut(s, "=")
-		c := kmsg.NewCreateTopicsRequestTopicConfig()
-		c.Name = key
-		c.Value = kmsg.StringPtr(value)
-		t.Configs = append(t.Configs, c)
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: &value})
 	}
 	return t
 }

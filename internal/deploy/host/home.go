@@ -304,12 +304,7 @@ func (h *Home) openJar(name string, use func(*jar.Jar) error) error {
 	}
 	defer f.Close()
 
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-
-	j, err := jar.New(f.Name(), f, info.Size())
+	j, err := jar.FromFile(f)
 	if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func Open(path string) (*Jar, error) {
 		return nil, err
 	}
 
-	j, err := fromFile(file)
+	j, err := FromFile(file)
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
 	}
@@ -55,7 +55,8 @@ func Open(path string) (*Jar, error) {
 	return j, nil
 }
 
-func fromFile(file *os.File) (*Jar, error) {
+// FromFile is like [Open] for an open file, which the caller closes.
+func FromFile(file *os.File) (*Jar, error) {
 	info, err := file.Stat()
 	if err != nil {
 		return nil, err
