@@ -161,6 +161,9 @@ var (
 	// hunkStart also matches a header with a prefix that no line of a hunk can have.
 	hunkStart = regexp.MustCompile(`(?m)^(?:[^-+ \n][^\n]*?)??@@ -(\d+)[,\d]* \+\d`)
 	textHunk  = regexp.MustCompile(`(?m)^\+\+\+ .*\n@@ -`)
+	// savedWithCRLF matches a header that an editor or a mailer has converted. The diff of a file with CRLF has none.
+	savedWithCRLF = regexp.MustCompile(`(?m)^\+\+\+ .*\r\n@@ -`)
+	encodedMail   = regexp.MustCompile(`(?mi)^Content-Transfer-Encoding: *(quoted-printable|base64)`)
 )
 
 // parseDiff returns the diffs of the files, in order. It ignores commit messages.
@@ -170,11 +173,20 @@ func parseDiff(content []byte) (files []*diff.FileDiff, err error) {
 		return nil, errkind.Refused.Errorf("refused: the patch is not text: %w", err)
 	}
 
+	if at := encodedMail.FindSubmatchIndex(written); at != nil {
+		return nil, fmt.Errorf("line %d says that the mail is encoded as %s; decode it with "+
+			"'git mailinfo message.txt fix.diff <MAIL'",
+			textutil.LineAt(written, at[0]), written[at[2]:at[3]])
+	}
+
 	text := mailFooter.ReplaceAll(written, nil)
 	// The text contains no NUL byte, so NUL can be used to separate the sections.
 	text = sectionStart.ReplaceAll(text, []byte("\x00$1"))
 	sections := bytes.Split(text, []byte{0})
 	for _, section := range sections {
+		if savedWithCRLF.Match(section) {
+			section = bytes.ReplaceAll(section, []byte("\r\n"), []byte("\n"))
+		}
 		header := gitHeader.FindSubmatch(section)
 		binary := string(binaryHunk.Find(section))
 		switch {

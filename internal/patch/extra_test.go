@@ -159,19 +159,32 @@ func TestExtraPatchFormats(t *testing.T) {
 		"with the release notes": "--- a/docs/upgrade.html\n+++ b/docs/upgrade.html\n@@ -1 +1 @@\n-a\n+b\n" +
 			"--- a/F/Hen.scala\n+++ b/F/Hen.scala\n" + hunk + "\n\n--- /dev/null\n+++ b/F/Egg.scala\n" + egg + "\n",
 	} {
-		t.Run(name, func(t *testing.T) {
-			text = strings.ReplaceAll(text, "F/", "core/src/main/scala/farm/")
-			p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{
-				Name: "cve.diff",
-				Text: []byte(text),
+		for _, eol := range []string{"\n", "\r\n"} {
+			t.Run(fmt.Sprintf("%s, with %q", name, eol), func(t *testing.T) {
+				saved := strings.NewReplacer("F/", "core/src/main/scala/farm/", "\n", eol).Replace(text)
+				p, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{
+					Name: "cve.diff",
+					Text: []byte(saved),
+				})
+				require.NoError(t, err)
+				require.Len(t, p.Tree.Files, 4)
+				assert.Equal(t, "class Egg\n", string(p.Tree.Files[1].After))
+				assert.Nil(t, p.Tree.Files[1].Before)
+				assert.Equal(t, "class Hen(eggs: Int)\n", string(p.Tree.Files[2].After))
 			})
-			require.NoError(t, err)
-			require.Len(t, p.Tree.Files, 4)
-			assert.Equal(t, "class Egg\n", string(p.Tree.Files[1].After))
-			assert.Nil(t, p.Tree.Files[1].Before)
-			assert.Equal(t, "class Hen(eggs: Int)\n", string(p.Tree.Files[2].After))
-		})
+		}
 	}
+}
+
+// The hunk is well-formed, and would add "=3D" to the source.
+func TestAnEncodedMailIsRefused(t *testing.T) {
+	mail := "Subject: [PATCH] Eggs\nContent-Transfer-Encoding: quoted-printable\n\n" +
+		"--- /dev/null\n+++ b/core/src/main/scala/farm/Egg.scala\n@@ -0,0 +1 @@\n+val eggs =3D 1\n"
+	upstream := fstest.MapFS{"core/src/main/scala/farm/Stable.scala": {Data: []byte(stable)}}
+
+	_, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{Name: "cve.eml", Text: []byte(mail)})
+
+	require.ErrorContains(t, err, "line 2")
 }
 
 func TestExtraPatchSkipsTests(t *testing.T) {
