@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"os"
@@ -143,7 +144,8 @@ func (c *Cluster) ReplaceDisk(id int32) error {
 		return fmt.Errorf("replace the disk of node %d: it is running", id)
 	}
 	formatted, err := localkafka.ReadStorage(n)
-	if err != nil && c.Spec.Mode == versions.KRaft {
+	mustFormat := errors.Is(err, fs.ErrNotExist) // from Kafka 4.4, a broker lacks one of those files
+	if err != nil && !mustFormat {
 		return fmt.Errorf("replace the disk of node %d: %w", id, err)
 	}
 	for _, dir := range n.LogDirs() {
@@ -153,6 +155,9 @@ func (c *Cluster) ReplaceDisk(id int32) error {
 	}
 	if c.Spec.Mode == versions.ZK {
 		return nil // ZooKeeper brokers format on startup
+	}
+	if mustFormat {
+		return c.Format(context.Background(), id, append([]string{"--ignore-formatted"}, c.Spec.FormatArgs...)...)
 	}
 	return formatted.Write(id, n.LogDirs())
 }
