@@ -34,7 +34,9 @@ func linesOf(h *diff.Hunk) []line {
 		case l.sign == '-' && at == int(h.OrigNoNewlineAt):
 			l.text = strings.TrimSuffix(l.text, "\n")
 		}
-		out = append(out, l)
+		if l.text != "" { // no file has an empty line without a newline, so the hunk's counts will not match
+			out = append(out, l)
+		}
 	}
 	return out
 }
