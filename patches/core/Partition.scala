@@ -134,8 +134,6 @@ def trackGaps(log: UnifiedLog, fetchOffset: Long, records: MemoryRecords, highWa
 // region tombstones: a replica copies a compacted log again if it may have missed records that have expired
 private val observerTombstones = new ObserverTombstones
 
-def tracksTombstones: Boolean = log.exists(_.config.compact) && hasObserverList
-
 def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long, ageMs: Long): Boolean = {
   val log = localLogOrException
   val mayHaveMissed = tracksTombstones && observerTombstones.mayHaveMissed(
@@ -335,6 +333,8 @@ private def newGuard = new ObserverTruncationGuard(localBrokerId, new GuardView,
 listeners.add(new GuardView)
 
 private def hasObserverList: Boolean = ObserverConfig.hasList
+
+def tracksTombstones: Boolean = log.exists(_.config.compact) && hasObserverList
 
 /** The value of observer.state.diverged.TOPIC-PARTITION, while this replica is stopped. */
 def divergence: Option[String] =

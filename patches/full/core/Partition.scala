@@ -36,6 +36,9 @@ val savedRecords = new ObserverSavedRecords(topicPartition)
 
 private def hasObserverList: Boolean = ObserverReplicas.of(topic).isConfigured
 
+/** The full replicas of a lost site return as observers. Salvage copies those again, so they must not do it too. */
+def tracksTombstones: Boolean = log.exists(_.config.compact) && isObserver(localBrokerId)
+
 /** The value of observer.state.diverged.TOPIC-PARTITION, while this replica is stopped. */
 def divergence: Option[String] = Option(truncationGuard.stop).map(stop => stop.describe(tailOf(stop)))
 

@@ -283,15 +283,6 @@ public class TombstonesTest extends PartitionFixture {
         assertEquals(21, logEnd());
     }
 
-    @ParameterizedTest
-    @CsvSource({"103, 61, 0", "103, 30, 21", ", 61, 21"})
-    public void aFullReplicaStartsOverIfItMayHaveMissedACommit(String list, long absentSeconds, long end) {
-        configure(list == null ? Map.of() : Map.of("observer.broker.ids", list));
-        append(4, MemoryRecords.withTransactionalRecords(11, Compression.NONE, 7, (short) 0, 0, 3, RECORD), 12);
-        receive(absentSeconds * 1000, 20, 100);
-        assertEquals(end, logEnd());
-    }
-
     /** A leader whose ISR has stopped fetching may have been replaced. */
     @ParameterizedTest
     @CsvSource({"true, 21", "false, 0"})

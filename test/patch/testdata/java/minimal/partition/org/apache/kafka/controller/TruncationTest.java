@@ -762,4 +762,20 @@ public class TruncationTest extends PartitionFixture {
         assertFalse(isStopped());
         assertEquals(end == 0, oldCopyBytes() > 0);
     }
+
+    @ParameterizedTest
+    @CsvSource({"103, 61, 0", "103, 30, 21", ", 61, 21"})
+    public void aFullReplicaStartsOverIfItMayHaveMissedACommit(String list, long absentSeconds, long end) {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact", "delete.retention.ms", 60_000L));
+        configure(list == null ? Map.of() : Map.of("observer.broker.ids", list));
+        var record = new SimpleRecord(new byte[1], new byte[1]);
+        var open = MemoryRecords.withTransactionalRecords(11, Compression.NONE, 7, (short) 0, 0, 3, record);
+        var data = new FetchResponseData.PartitionData().setLogStartOffset(0);
+        fetcher().processPartitionData(topicPartition(), 11, 4, data.setRecords(open).setHighWatermark(12));
+
+        time().sleep(absentSeconds * 1000);
+        var afterGap = MemoryRecords.withRecords(20L, Compression.NONE, 4, record);
+        fetcher().processPartitionData(topicPartition(), 12, 4, data.setRecords(afterGap).setHighWatermark(100));
+        assertEquals(end, logEnd());
+    }
 }
