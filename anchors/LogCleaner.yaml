@@ -3,16 +3,14 @@ file: core/src/main/scala/kafka/log/LogCleaner.scala
 releases: "<4.1"
 anchors:
 - hunk: epoch-starts/declare
-  before: "private def restoreBuffers("
-  older: [{releases: "<3.8", from: private def restore, to: def restore}]
+  before: ["/**", "* Restore"]
 - hunk: epoch-starts/reset
   before: "val upperBoundOffset = cleanable.firstUncleanableOffset"
 - hunk: epoch-starts
   at: "if (batch.hasProducerId && isBatchLastRecordOfProducer)"
   replace: "batch.hasProducerId && isBatchLastRecordOfProducer"
 - hunk: abort-markers/declare
-  before: "private def restoreBuffers("
-  older: [{releases: "<3.8", from: private def restore, to: def restore}]
+  before: ["/**", "* Restore"]
 - hunk: abort-markers
   at: "val canDiscardBatch ="
   replace: "shouldDiscardBatch(batch, transactionMetadata)"

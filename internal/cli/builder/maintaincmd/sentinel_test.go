@@ -63,9 +63,9 @@ func TestSentinelOutputsLockMismatch(t *testing.T) {
 		"--update-outputs-lock", lockFile)
 	lock, err := bundle.ReadOutputs(os.DirFS(data))
 	require.NoError(t, err)
-	// Without the Scala changes, this build patches only one jar. Entries for the complete patch list two jars.
+	// Without the Scala changes, this build does not patch the core jar, unlike the entries for the complete patch.
 	locked := lock.Targets["4.1.0-kraft-full"]
-	built, found := lo.Find(locked, func(l bundle.LockedOutput) bool { return len(l.Jars) == 1 })
+	built, found := lo.Find(locked, func(l bundle.LockedOutput) bool { return l.Jars["kafka_2.13-4.1.0.jar"] == "" })
 	require.True(t, found)
 	for name := range built.Jars {
 		built.Jars[name] = strings.Repeat("0", 64)
