@@ -81,6 +81,10 @@ func (o *drainOptions) parse(args []string) (err error) {
 }
 
 func runDrain(ctx context.Context, env *cmdutil.Env, o *drainOptions) error {
+	if err := cmdutil.CheckThrottle(o.throttle); err != nil {
+		return err
+	}
+
 	client, s, err := o.connectToMove(ctx, env)
 	if err != nil {
 		return err

@@ -33,9 +33,6 @@ type moveOptions struct {
 func (o *moveOptions) connectToMove(
 	ctx context.Context, env *cmdutil.Env, topics ...string,
 ) (client *kafka.Client, s *kafka.Snapshot, err error) {
-	if err := cmdutil.CheckThrottle(o.throttle); err != nil {
-		return nil, nil, err
-	}
 	if o.files, err = newFiles(env, o.distribute, defaultChangeTimeout); err != nil {
 		return nil, nil, err
 	}

@@ -76,6 +76,9 @@ func runProtect(ctx context.Context, env *cmdutil.Env, o *protectOptions) error 
 	if o.request.Replicas < 0 {
 		return errkind.Invalid.Errorf("--replicas %d: expected 1 or more", o.request.Replicas)
 	}
+	if err := cmdutil.CheckThrottle(o.throttle); err != nil {
+		return err
+	}
 
 	client, s, err := o.connectToMove(ctx, env)
 	if err != nil {

@@ -55,6 +55,9 @@ Requires the ACLs of 'observerctl protect'.`,
 }
 
 func runReassign(ctx context.Context, env *cmdutil.Env, o *reassignOptions, args []string) error {
+	if err := cmdutil.CheckThrottle(o.throttle); err != nil {
+		return err
+	}
 	if o.cancel {
 		return runCancel(ctx, env, o, args)
 	}
