@@ -405,6 +405,8 @@ var mutants = map[build][]mutant{
 				"(org.apache.kafka.server.common.TransactionVersion)",
 		},
 		{hook: "lease-clock", test: "FullNodeTest#metadataRenewsTheLeaseFromWhenItWasWritten"},
+		{hook: "config", test: "NodeTest#theObserversAreKnownBeforeThePartitions"},
+		{hook: "reassignment-add", test: "ControllerTest#anAddedObserverDoesNotPassThroughTheIsr"},
 		{hook: "config-describe", test: "FullNodeTest#describingConfigsCopiesTheOverridesOnlyOnce"},
 		{
 			hook: "config-cache",
@@ -428,6 +430,8 @@ var mutants = map[build][]mutant{
 		{hook: "state-registry", test: "PartitionTest#clientsLearnTheProfileAndTheFile"},
 	},
 	full(zooKeeperVersion): {
+		{hook: "zk-config", test: "ZooKeeperTest#clusterDefaultsSelectTheObservers"},
+		{hook: "zk-reassignment", test: "ZooKeeperTest#reassignmentsWaitOnlyForObserversThatReplaceAReplica"},
 		{hook: "zk-hold-config", test: "ZooKeeperHoldTest#clusterDefaultsSetAndEndAHold"},
 	},
 }
