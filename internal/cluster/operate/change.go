@@ -197,7 +197,8 @@ func Wait(ctx context.Context, client *kafka.Client, c Change, progress func(lef
 
 		var left int
 		if now.Observers.Reflects(c.Updates) {
-			if left, topics = Pending(now, c); left == 0 {
+			left, topics = Pending(now, c)
+			if left == 0 {
 				return true, nil
 			}
 		}
