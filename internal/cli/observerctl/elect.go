@@ -169,7 +169,9 @@ func (o *electOptions) runElection(
 	steps := plan.Steps(client, &o.outcome.Result)
 	steps.Show = func() error { return o.printPlan(env, plan) }
 	done, err := o.Runner.Run(ctx, client, s, steps)
-	if err != nil && o.Runner.Confirmed {
+	if !o.Runner.Confirmed {
+		o.outcome.GroupResult = plan.Groups()
+	} else if err != nil {
 		_ = printRewinds(env, o.outcome.Rewinds, "rewound") // a second run will not list them
 	}
 	if err != nil && o.Runner.Confirmed && errkind.Of(err) != errkind.Refused {
@@ -202,7 +204,7 @@ func (o *electOptions) printPlan(env *cmdutil.Env, plan *elect.Plan) error {
 			alike[0].Lowered, cmdutil.JoinNames(topics, o.Verbose))
 	}
 	o.printObstacles(env, plan)
-	return nil
+	return printRewinds(env, plan.Groups().Rewinds, "to be rewound")
 }
 
 // printObstacles explains why selected partitions will reject writes although they have a leader.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/ctltest"
@@ -61,6 +62,36 @@ func readLostRecords(c *ctltest.Incident) *fakekafka.Consumer {
 	consumer.Poll()
 	require.NoError(c.T, consumer.Commit())
 	return consumer
+}
+
+func TestThePlanShowsTheRewinds(t *testing.T) {
+	tests := map[string]func(c *ctltest.Incident){
+		"before the election":                    func(*ctltest.Incident) {},
+		"before the election of the coordinator": func(c *ctltest.Incident) { runElect(c, exit.Failed, "--fenced orders") },
+		"after the coordinator has returned": func(c *ctltest.Incident) {
+			runElect(c, exit.Failed, "--fenced orders")
+			c.Start(1, 2, 3)
+		},
+	}
+	for name, prepare := range tests {
+		t.Run(name, func(t *testing.T) {
+			onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+				readLostRecords(c).Close()
+				c.Kill(1, 2, 3)
+				c.Resume(4)
+				prepare(c)
+
+				want := lo.Times(2, func(partition int) group.Rewind {
+					id := kafka.PartitionID{Topic: "orders", Partition: int32(partition)}
+					return group.Rewind{Key: group.Key{Group: "billing", PartitionID: id}, From: 8, To: 5}
+				})
+				require.Equal(c.T, want, runElect(c, exit.Done, "--fenced --dry-run").Rewinds)
+				require.Empty(c.T, runElect(c, exit.Done, "--fenced --dry-run --skip-group billing").Rewinds)
+				require.Equal(c.T, want, runElect(c, exit.Done, "--fenced").Rewinds)
+				require.Empty(c.T, runElect(c, exit.Done, "--dry-run").Rewinds)
+			})
+		})
+	}
 }
 
 func TestElectPublishesNoAbortedRecord(t *testing.T) {

@@ -197,6 +197,7 @@ func TestElectFailsIfAGroupHasReadAForkThatNoReplicaHasSeen(t *testing.T) {
 		c.Kill(1, 2, 3)
 		c.Resume(4)
 
+		require.Equal(c.T, []string{"group"}, runElect(c, exit.Done, "--fenced --dry-run").Unverified)
 		require.Equal(c.T, []string{"group"}, runElect(c, exit.Failed, "--fenced").Unverified)
 	})
 }

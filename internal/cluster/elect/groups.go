@@ -43,8 +43,9 @@ type groupState struct {
 	deadline time.Time
 }
 
-// repair compares the groups with the recorded ends. It reports each group that contradicts them.
-func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, onContradiction func(group string)) group.Repair {
+// repair compares the groups with the recorded ends. It adds each group that contradicts them to unverified.
+func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, unverified *[]string) group.Repair {
+	var mu sync.Mutex
 	ends := operate.GroupEnds(plan.note.OpenEnds())
 	return group.Repair{
 		Coordinators: group.NewCoordinators(client, s),
@@ -55,7 +56,9 @@ func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, onContradictio
 			}
 			contradicts := func(end operate.LogEnd) bool { return end.Contradicts(commit.Offset, commit.LeaderEpoch) }
 			if slices.ContainsFunc(ends[key.PartitionID], contradicts) {
-				onContradiction(key.Group)
+				mu.Lock()
+				defer mu.Unlock()
+				*unverified = sortedUnion(*unverified, []string{key.Group})
 			}
 			return ends.Limit(key.PartitionID, commit.LeaderEpoch)
 		},
@@ -95,12 +98,7 @@ func (r *run) rewind(ctx context.Context) error {
 	if len(r.note.Ends) == 0 {
 		return nil
 	}
-	var mu sync.Mutex
-	repair := r.repair(r.client, r.now, func(name string) {
-		mu.Lock()
-		defer mu.Unlock()
-		r.result.Unverified = slices.Sorted(slices.Values(lo.Union(r.result.Unverified, []string{name})))
-	})
+	repair := r.repair(r.client, r.now, &r.result.Unverified)
 	// A commit that this run has written has no leader epoch, and would get the lowest limit.
 	limit := repair.Limit
 	repair.Limit = func(key group.Key, commit group.Commit) int64 {

@@ -333,4 +333,4 @@ func (plan *Plan) diverged() (brokers, names string) {
 	return textutil.Brokers(ids), textutil.JoinFirst(slices.Compact(partitions))
 }
 
-func sortedUnion(a, b []int32) []int32 { return slices.Sorted(slices.Values(lo.Union(a, b))) }
+func sortedUnion[T cmp.Ordered](a, b []T) []T { return slices.Sorted(slices.Values(lo.Union(a, b))) }

@@ -27,6 +27,8 @@ type preview struct {
 	groups []group.Group
 	// groupsErr is why the groups are unknown.
 	groupsErr error
+	// unverified is as in [GroupResult].
+	unverified []string
 
 	// transactional lists the partitions in which a transactional producer is known.
 	transactional []kafka.PartitionID
@@ -45,10 +47,10 @@ func (plan *Plan) Examine(ctx context.Context, client *kafka.Client) error {
 		return err // the runner reports them
 	}
 	search := plan.search(client, plan.s)
-	if len(plan.Elections) > 0 {
+	if len(plan.note.Ends) > 0 && !plan.note.IsFinished(plan.s) {
 		briefly, cancel := context.WithTimeout(ctx, previewTimeout)
 		defer cancel()
-		repair := plan.repair(client, plan.s, func(string) {})
+		repair := plan.repair(client, plan.s, &plan.preview.unverified)
 		// This only finds the missing commits. Writing them would make a group read a quiet partition's whole history.
 		repair.Start = func(kafka.PartitionID) int64 { return 0 }
 		plan.preview.groups, plan.preview.groupsErr = repair.Preview(briefly, search, plan.SkipGroups)
@@ -57,6 +59,11 @@ func (plan *Plan) Examine(ctx context.Context, client *kafka.Client) error {
 		return nil
 	}
 	return plan.examineTransactions(ctx, search)
+}
+
+// Groups returns what a run would do to the groups, unless they commit again before it.
+func (plan *Plan) Groups() GroupResult {
+	return GroupResult{Rewinds: group.Rewinds(plan.preview.groups), Unverified: plan.preview.unverified}
 }
 
 func (plan *Plan) examineTransactions(ctx context.Context, search txn.Search) error {
@@ -84,9 +91,6 @@ func (plan *Plan) examineTransactions(ctx context.Context, search txn.Search) er
 
 // applicationRisks returns what the order of the elections cannot prevent.
 func (plan *Plan) applicationRisks() (risks []string) {
-	if len(plan.Elections) == 0 {
-		return nil
-	}
 	add := func(format string, names []string) {
 		if len(names) > 0 {
 			risks = append(risks, fmt.Sprintf(format, textutil.Sanitize(textutil.JoinFirst(lo.Uniq(names)))))
@@ -105,6 +109,17 @@ func (plan *Plan) applicationRisks() (risks []string) {
 		return names
 	}
 
+	add("These groups are neither awaited nor rewound, and can skip new records: %s.", plan.SkipGroups)
+	add("These groups have read other records than the elected logs have at the same offsets, and skip those of the "+
+		"elected logs until you reset them: %s.", plan.preview.unverified)
+	if plan.preview.groupsErr != nil {
+		risks = append(risks, fmt.Sprintf("The groups could not be listed in advance: %s. Stop the consumers that call "+
+			"assign(), or they can skip new records.", kafka.Reason(plan.preview.groupsErr, "READ on "+group.OffsetsTopic)))
+	}
+	if len(plan.Elections) == 0 {
+		return risks
+	}
+
 	add("The topics that these groups read are elected only once their members have left, so stop their consumers: %s. "+
 		"Killed ones leave after session.timeout.ms, which is 45 s by default.",
 		groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 }))
@@ -118,13 +133,8 @@ func (plan *Plan) applicationRisks() (risks []string) {
 			return g.Subscribed && (!g.HasCommits || slices.ContainsFunc(g.Changes, isFirst))
 		}))
 	}
-	add("These groups are neither awaited nor rewound, and can skip new records: %s.", plan.SkipGroups)
 	if plan.s.Topic(shareStateTopic) != nil {
 		risks = append(risks, "Share groups are not rewound, and can skip new records.")
-	}
-	if plan.preview.groupsErr != nil {
-		risks = append(risks, fmt.Sprintf("The groups could not be listed in advance: %s. Stop the consumers that call "+
-			"assign(), or they can skip new records.", kafka.Reason(plan.preview.groupsErr, "READ on "+group.OffsetsTopic)))
 	}
 	add("The groups and transactions of %s cannot be checked, because those partitions will not accept writes. Such "+
 		"groups can skip records, and aborted records can become visible.", partitionsWhere(func(p health.Partition) bool {
