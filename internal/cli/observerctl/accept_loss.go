@@ -46,9 +46,9 @@ stopped replica, which offsets it will delete and which directory has them. To r
 'observerctl status'.
 
 After you confirm, it ends the transactions whose markers are lost, rewinds the stopped groups that may have read the
-records, and lets the replicas follow their leaders. No broker restarts. If such a group has members, the replicas stay
-stopped.
-The decision covers only these replicas under their present leaders.
+records, and lets the replicas follow their leaders. No broker restarts. The replicas stay stopped if such a group
+has members, or if a group coordinator rejects writes. The decision covers only these replicas under their present
+leaders.
 
 It exits with 1 if a replica stays stopped, if a transaction is left, if a producer has already ended one
 in the wrong way, or if writes still fail. If it is interrupted, run it again.
@@ -88,7 +88,7 @@ func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection
 		plan.SkipGroups = o.skipGroups
 		err = plan.ReadDetails(ctx, client)
 	}
-	o.outcome.Replicas, o.outcome.Rewinds = slices.Concat(plan.Replicas, plan.Blocked), plan.Rewinds
+	o.outcome.Replicas = slices.Concat(plan.Replicas, plan.Blocked)
 	if err != nil {
 		return err
 	}
@@ -96,8 +96,10 @@ func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection
 	steps := plan.Steps(client, &o.outcome.Result)
 	steps.Show = func() error { return o.printPlan(env, plan) }
 	done, err := o.Runner.Run(ctx, client, s, steps)
-	if err != nil && o.Runner.Confirmed {
-		_, _ = o.printGroups(env) // they were rewound before the failure, and a second run will not list them
+	if !o.Runner.Confirmed {
+		o.outcome.Rewinds = plan.Rewinds
+	} else if err != nil {
+		_ = printRewinds(env, o.outcome.Rewinds, "rewound") // a second run will not list them
 		return fmt.Errorf("%w; run the same command again to finish", operate.Interruption(err))
 	}
 	if !done {
@@ -140,9 +142,8 @@ func (o *acceptLossOptions) printPlan(env *cmdutil.Env, plan *loss.Plan) error {
 }
 
 func (o *acceptLossOptions) printResult(env *cmdutil.Env, plan *loss.Plan) error {
-	needsAttention, err := o.printGroups(env)
-	err = cmp.Or(err, o.printTransactions(env))
-	needsAttention = needsAttention || o.outcome.Unaudited != "" ||
+	err := cmp.Or(printRewinds(env, o.outcome.Rewinds, "rewound"), o.printTransactions(env))
+	needsAttention := o.outcome.Unaudited != "" ||
 		len(o.outcome.Hanging)+len(o.outcome.Unfenced)+len(o.outcome.Published)+len(o.outcome.Hidden) > 0
 	if len(plan.Replicas) > 0 {
 		fmt.Fprintf(env.Out, "%s resumed\n", textutil.Count(len(plan.Replicas), "replica"))
@@ -191,16 +192,4 @@ func printSentence(env *cmdutil.Env, format string, names []string) {
 	if len(names) > 0 {
 		fmt.Fprintf(env.Out, format+"\n", textutil.Sanitize(textutil.JoinAnd(names)))
 	}
-}
-
-// printGroups prints the rewinds, and reports whether a group may still skip records.
-func (o *acceptLossOptions) printGroups(env *cmdutil.Env) (needsAttention bool, err error) {
-	r := &o.outcome.Result
-	err = printRewinds(env, r.Rewinds, "rewound")
-	if len(r.Unchecked) > 0 {
-		names := lo.Map(r.Unchecked, func(id kafka.PartitionID, _ int) string { return id.String() })
-		fmt.Fprintf(env.Out, "The groups of %s were not checked, because their coordinators reject writes. Reset each "+
-			"group that has read deleted records to the first deleted offset.\n", textutil.JoinFirst(names))
-	}
-	return len(r.Unchecked) > 0, err
 }

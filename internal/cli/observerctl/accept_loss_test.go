@@ -2,6 +2,7 @@ package observerctl_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -100,6 +101,38 @@ func TestAcceptLossDeletesNothingWhileAGroupWouldSkipRecords(t *testing.T) {
 	})
 }
 
+func TestAcceptLossDeletesNothingWhileGroupsCannotBeChecked(t *testing.T) {
+	for name, coordinators := range map[string][]int32{"no leader": {5}, "too few in sync": {1, 5}} {
+		for when, code := range map[string]int{"before the plan": exit.Refused, "at the prompt": exit.Failed} {
+			t.Run(name+" "+when, func(t *testing.T) {
+				onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+					c.SetDefault("observer.broker.ids", "4")
+					c.Diverge()
+					c.CreateTopic(fakekafka.OffsetsTopic, 1, coordinators)
+					c.SetTopicConfig(fakekafka.OffsetsTopic, kafka.MinISRKey, fmt.Sprint(len(coordinators)))
+					require.NoError(c.T, c.CommitOffset("billing", "orders", 0, 4, -1))
+					if code == exit.Refused {
+						c.Stop(5)
+					} else {
+						c.Answer = readFunc(func(p []byte) (int, error) {
+							c.Stop(5)
+							return copy(p, "yes\n"), nil
+						})
+					}
+
+					require.Empty(c.T, runAcceptLoss(c, code, "").Rewinds)
+
+					require.Len(c.T, c.Records("orders", 0, 4), 5)
+					c.Answer = nil
+					c.Start(5)
+					runAcceptLoss(c, exit.Done, "--yes")
+					require.EqualValues(c.T, 2, c.CommittedOffset("billing", "orders", 0))
+				})
+			})
+		}
+	}
+}
+
 // Brokers 2 and 3 keep the records of both topics, so the coordinator rejects writes until they resume.
 func TestAcceptLossResumesTheCoordinatorsBeforeItRewinds(t *testing.T) {
 	ctltest.WithIncident(t, minimalSpecs[0], 1, ctltest.OneObserver, func(c *ctltest.Incident) {
@@ -147,7 +180,7 @@ func TestAnAcceptedLossCoversNoOtherRecords(t *testing.T) {
 		},
 		"a later loss, while the decision of a killed run is still stored": func(c *ctltest.Incident) {
 			require.True(c.T, c.Crash("accept-loss", 2))
-			require.Contains(c.T, c.Status(exit.Done).Findings.IDs(), status.ID("acceptance-open"))
+			require.Contains(c.T, c.Status(exit.Failed).Findings.IDs(), status.AcceptanceOpen)
 			c.Kill(1, 2, 3)
 			c.LoseTail(1, 1, 2, 3)
 			c.Start(1, 2, 3)

@@ -145,7 +145,7 @@ const (
 	GivesUpLostRecords Effect = "gives-up-lost-records"
 	// ResumesReplicas means that stopped replicas follow leaders that have all of their records.
 	ResumesReplicas Effect = "resumes-replicas"
-	// RemovesDecisions means that accept-loss deletes what an interrupted run has stored.
+	// RemovesDecisions means that accept-loss finishes an interrupted run, and deletes what that has stored.
 	RemovesDecisions Effect = "removes-decisions"
 	// RelistsObservers means that topics lose their own observer lists, and follow the cluster's.
 	RelistsObservers Effect = "relists-observers"

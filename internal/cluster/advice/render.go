@@ -300,7 +300,7 @@ var effectTexts = map[Effect]string{
 	ElectsKeptLog:          "elects the replicas that have the lost records; discards what was written since the loss",
 	GivesUpLostRecords:     "deletes the lost records for good; first stop the consumers and transactional producers",
 	ResumesReplicas:        "lets the stopped replicas follow their leaders, which have their records again",
-	RemovesDecisions:       "removes the decisions of an interrupted run, unless it is still running",
+	RemovesDecisions:       "finishes an interrupted run, unless it is still running",
 	RelistsObservers:       "makes the cluster's observers apply to these topics again",
 	ObserversStayInSync:    "writes then wait for the observers; or add a broker, and run status again",
 	DeletesInvalidKeys:     "deletes the keys that brokers ignore",

@@ -17,6 +17,8 @@ import (
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/errkind"
 	"observer-patch/internal/textutil"
+
+	"github.com/samber/lo"
 )
 
 // Replica is a stopped replica.
@@ -55,7 +57,7 @@ type Plan struct {
 
 // NewPlan plans to give up the lost records of the selected partitions. The snapshot must come from
 // [kafka.Client.Inspect]. It returns an [errkind.Refused] error if none of the stopped replicas can follow a leader, or
-// if the groups could not be rewound because of a partition that is not selected.
+// if the groups could not be rewound.
 func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 	plan := &Plan{s: s}
 	if err := cmp.Or(selection.Validate(s), operate.CheckTopics(s, nil)); err != nil {
@@ -85,7 +87,28 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 			"arguments, or restore its records first", textutil.JoinFirst(slices.Compact(omittedCoordinators)),
 			group.OffsetsTopic)
 	}
+	if failing := lo.Without(plan.unchecked(s), partitionsOf(plan.Replicas)...); len(failing) > 0 {
+		return plan, advice.Refusef(uncheckedText, formatPartitions(failing), advice.Step{Kind: advice.Status})
+	}
 	return plan, nil
+}
+
+const uncheckedText = "groups cannot be rewound while writes to %s fail, and they would skip records. Restore those " +
+	"writes first; %s shows the next steps"
+
+// unchecked returns the partitions of the group coordinators that reject writes, if a group may need a rewind.
+func (plan *Plan) unchecked(s *kafka.Snapshot) []kafka.PartitionID {
+	mayBeRead := func(r Replica) bool { return r.From < r.Until && r.Topic != group.OffsetsTopic }
+	if !slices.ContainsFunc(plan.Replicas, mayBeRead) {
+		return nil
+	}
+	return lo.Reject(group.NewCoordinators(nil, s).Partitions(), func(id kafka.PartitionID, _ int) bool {
+		return health.IsWritable(s, id)
+	})
+}
+
+func formatPartitions(ids []kafka.PartitionID) string {
+	return textutil.JoinFirst(lo.Map(ids, func(id kafka.PartitionID, _ int) string { return id.String() }))
 }
 
 func (plan *Plan) add(p health.Partition, broker int32) {

@@ -7,8 +7,8 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/group"
-	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
@@ -85,22 +85,7 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 		topics = append(topics, group.OffsetsTopic) // for the commits of open transactions
 		steps.Needs = slices.Concat(steps.Needs, kafka.OnTopics(topics, kafka.OpRead), kafka.ToReadGroups(kafka.Wildcard))
 		steps.Add("rewind the groups", func(ctx context.Context) error {
-			s, _, err := safety.AwaitWrites(ctx, client, partitionsOf(coordinators))
-			if err != nil {
-				return err
-			}
-			repair := plan.repair(client, s)
-			result.Unchecked = lo.Reject(repair.Partitions(), func(id kafka.PartitionID, _ int) bool {
-				return health.IsWritable(s, id)
-			})
-			groups, err := repair.RewindIdle(ctx, plan.SkipGroups)
-			result.Rewinds, result.Failed = group.Rewinds(groups), group.Failed(groups)
-			if err == nil && len(result.Failed) > 0 {
-				return fmt.Errorf("the replicas stay stopped, because these groups could not be rewound, and would skip "+
-					"records: %s. Stop their consumers, or accept that with --skip-group",
-					textutil.Sanitize(textutil.JoinFirst(result.Failed)))
-			}
-			return err
+			return plan.rewindGroups(ctx, client, partitionsOf(coordinators), result)
 		})
 	}
 	if len(others) > 0 {
@@ -128,6 +113,28 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 		return store(ctx, client, nil)
 	})
 	return steps
+}
+
+// rewindGroups waits for the resumed partitions of the coordinators. It fails unless no group can skip records.
+func (plan *Plan) rewindGroups(
+	ctx context.Context, client *kafka.Client, resumed []kafka.PartitionID, result *Result,
+) error {
+	s, _, err := safety.AwaitWrites(ctx, client, resumed)
+	if err != nil {
+		return err
+	}
+	if result.Unchecked = plan.unchecked(s); len(result.Unchecked) > 0 {
+		return fmt.Errorf(uncheckedText, formatPartitions(result.Unchecked), advice.Step{Kind: advice.Status})
+	}
+
+	groups, err := plan.repair(client, s).RewindIdle(ctx, plan.SkipGroups)
+	result.Rewinds, result.Failed = group.Rewinds(groups), group.Failed(groups)
+	if err == nil && len(result.Failed) > 0 {
+		return fmt.Errorf("the replicas stay stopped, because these groups could not be rewound, and would skip "+
+			"records: %s. Stop their consumers, or accept that with --skip-group",
+			textutil.Sanitize(textutil.JoinFirst(result.Failed)))
+	}
+	return err
 }
 
 func partitionsOf(replicas []Replica) []kafka.PartitionID {

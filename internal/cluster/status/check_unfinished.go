@@ -65,12 +65,13 @@ func checkElectionOpen(f *Facts) *Finding {
 	return finding
 }
 
-// checkAcceptanceOpen reports the decisions that accept-loss has not removed yet.
+// checkAcceptanceOpen reports the decisions of accept-loss, which it removes once no transaction is left.
 func checkAcceptanceOpen(f *Facts) *Finding {
 	if !loss.IsUnfinished(f.Snapshot) || f.HasDiverged() {
 		return nil
 	}
-	finding := (&Finding{}).Explain("The replicas of an accepted loss have resumed, but the decision is still stored.")
+	finding := &Finding{Summary: "accept-loss has not finished"}
+	finding.Explain("Its replicas have resumed, but transactions may still hang. Keep their producers stopped.")
 	return finding.Advise(advice.AcceptTheLoss, advice.Targets{}, advice.Forecast{Effect: advice.RemovesDecisions})
 }
 

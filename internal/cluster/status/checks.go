@@ -117,7 +117,7 @@ var checks = [][]Check{
 	},
 	RecoveryStage: {
 		{ElectionOpen, Degraded, checkElectionOpen, noRestart},
-		{AcceptanceOpen, Note, checkAcceptanceOpen, noRestart},
+		{AcceptanceOpen, Degraded, checkAcceptanceOpen, noRestart},
 		{"note-unreadable", Unknown, checkNoteUnreadable, noRestart},
 	},
 	PlacementStage: {
