@@ -163,7 +163,6 @@ var (
 	textHunk  = regexp.MustCompile(`(?m)^\+\+\+ .*\n@@ -`)
 	// savedWithCRLF matches a header that an editor or a mailer has converted. The diff of a file with CRLF has none.
 	savedWithCRLF = regexp.MustCompile(`(?m)^\+\+\+ .*\r\n@@ -`)
-	encodedMail   = regexp.MustCompile(`(?mi)^Content-Transfer-Encoding: *(quoted-printable|base64)`)
 )
 
 // parseDiff returns the diffs of the files, in order. It ignores commit messages.
@@ -173,10 +172,8 @@ func parseDiff(content []byte) (files []*diff.FileDiff, err error) {
 		return nil, errkind.Refused.Errorf("refused: the patch is not text: %w", err)
 	}
 
-	if at := encodedMail.FindSubmatchIndex(written); at != nil {
-		return nil, fmt.Errorf("line %d says that the mail is encoded as %s; decode it with "+
-			"'git mailinfo message.txt fix.diff <MAIL'",
-			textutil.LineAt(written, at[0]), written[at[2]:at[3]])
+	if written, err = decodeMails(written); err != nil {
+		return nil, err
 	}
 
 	text := mailFooter.ReplaceAll(written, nil)

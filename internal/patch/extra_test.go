@@ -176,17 +176,6 @@ func TestExtraPatchFormats(t *testing.T) {
 	}
 }
 
-// The hunk is well-formed, and would add "=3D" to the source.
-func TestAnEncodedMailIsRefused(t *testing.T) {
-	mail := "Subject: [PATCH] Eggs\nContent-Transfer-Encoding: quoted-printable\n\n" +
-		"--- /dev/null\n+++ b/core/src/main/scala/farm/Egg.scala\n@@ -0,0 +1 @@\n+val eggs =3D 1\n"
-	upstream := fstest.MapFS{"core/src/main/scala/farm/Stable.scala": {Data: []byte(stable)}}
-
-	_, err := patch.NewPlanWith(upstream, stableHooks(t), zk, patch.ExtraPatch{Name: "cve.eml", Text: []byte(mail)})
-
-	require.ErrorContains(t, err, "line 2")
-}
-
 func TestExtraPatchSkipsTests(t *testing.T) {
 	upstream := fstest.MapFS{
 		"core/src/main/scala/farm/Stable.scala": {Data: []byte(stable)},
