@@ -109,6 +109,12 @@ var mutants = map[build][]mutant{
 			to:   "(true ||",
 		},
 		{
+			hook: "tombstones",
+			test: "TombstonesTest#aFullReplicaStartsOverIfItMayHaveMissedACommit(java.lang.String,long,long)",
+			from: "log.producerStateManager.firstUndecidedOffset.isPresent",
+			to:   "false",
+		},
+		{
 			hook: "start-over",
 			test: "TombstonesTest#theOldCopyStaysUntilTheNewerValuesHaveArrived",
 			from: "truncateFullyAndStartAt(0,",
