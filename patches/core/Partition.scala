@@ -139,7 +139,9 @@ def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWater
   val mayHaveMissed = tracksTombstones && observerTombstones.mayHaveMissed(
     log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds(), ageMs)
   // A full replica catches up as in Kafka, unless it could miss a commit marker, and take a later abort marker for it.
-  val startsOver = mayHaveMissed && (isObserver(localBrokerId) || log.producerStateManager.firstUndecidedOffset.isPresent)
+  // It also does if an unclean election could choose its empty log.
+  val startsOver = mayHaveMissed && (isObserver(localBrokerId) ||
+    !log.config.uncleanLeaderElectionEnable && log.producerStateManager.firstUndecidedOffset.isPresent)
   if (startsOver) {
     warn("This replica was behind for longer than delete.retention.ms, and may have missed tombstones. Copying again.")
     startOver(fetchOffset, ObserverOldCopy.Check.UNDELETED_KEYS)
@@ -154,7 +156,8 @@ def renewCaughtUp(answeredMs: Long, hasNoLag: Boolean): Unit =
 /** A clean election chooses a member of the ISR, so no other broker has led while they all fetched from this one. */
 def renewAsLeader(): Unit = leaderLogIfLocal.foreach { log =>
   val followers = remoteReplicas.filter(replica => partitionState.isr.contains(replica.brokerId))
-  observerTombstones.onLeading(log.dir, followers.foldLeft(time.milliseconds())(_ min _.stateSnapshot.lastFetchTimeMs))
+  val fetchedMs = followers.foldLeft(time.milliseconds())(_ min _.stateSnapshot.lastFetchTimeMs)
+  observerTombstones.onCaughtUp(log.dir, log.config.deleteRetentionMs, fetchedMs)
 }
 
 // endregion

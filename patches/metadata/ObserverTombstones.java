@@ -27,6 +27,8 @@ public final class ObserverTombstones {
      * delete.retention.ms, so it has the negated time of its last fetch instead, until it has been absent.
      */
     private final ObserverCell caughtUpMs = new ObserverCell("observer-caught-up");
+    /** The delete.retention.ms of that time. Raising it during an absence does not bring back what has expired. */
+    private final ObserverCell lastRetentionMs = new ObserverCell("observer-retention");
     /** Whether the last response that included the partition has brought it up to the high watermark. */
     private volatile boolean isCaughtUp;
 
@@ -42,9 +44,9 @@ public final class ObserverTombstones {
 
         renewFirstCopy(dir, retentionMs, nowMs);
         long lastMs = caughtUpMs.get(dir);
-        boolean mayHaveMissed = lastMs > 0 && nowMs - lastMs > retentionMs && hasGap(fetchOffset, records);
+        boolean mayHaveMissed = lastMs > 0 && nowMs - lastMs > shortest(dir, retentionMs) && hasGap(fetchOffset, records);
         isCaughtUp = !mayHaveMissed && next >= highWatermark;
-        if (isCaughtUp) caughtUpMs.set(dir, Math.max(lastMs, nowMs - ageMs));
+        if (isCaughtUp) onCaughtUp(dir, retentionMs, nowMs - ageMs);
         return mayHaveMissed;
     }
 
@@ -65,18 +67,29 @@ public final class ObserverTombstones {
      */
     public synchronized void renew(File dir, long retentionMs, long answeredMs, boolean hasNoLag) {
         if (caughtUpMs.get(dir) < 0) renewFirstCopy(dir, retentionMs, answeredMs);
-        else if (isCaughtUp && hasNoLag && answeredMs > caughtUpMs.get(dir)) caughtUpMs.set(dir, answeredMs);
+        else if (isCaughtUp && hasNoLag) onCaughtUp(dir, retentionMs, answeredMs);
     }
 
-    public synchronized void onLeading(File dir, long timeMs) {
-        if (timeMs > Math.max(caughtUpMs.get(dir), 0)) caughtUpMs.set(dir, timeMs);
+    public synchronized void onCaughtUp(File dir, long retentionMs, long timeMs) {
+        if (timeMs > Math.max(caughtUpMs.get(dir), 0)) store(dir, retentionMs, timeMs);
     }
 
     private void renewFirstCopy(File dir, long retentionMs, long timeMs) {
         long lastMs = -caughtUpMs.get(dir);
         if (lastMs < 0 || timeMs <= lastMs) return;
-        boolean wasAbsent = lastMs > 0 && timeMs - lastMs > Math.max(retentionMs, MIN_ABSENCE_MS);
-        caughtUpMs.set(dir, wasAbsent ? lastMs : -timeMs);
+        boolean wasAbsent = lastMs > 0 && timeMs - lastMs > Math.max(shortest(dir, retentionMs), MIN_ABSENCE_MS);
+        if (wasAbsent) caughtUpMs.set(dir, lastMs);
+        else store(dir, retentionMs, -timeMs);
+    }
+
+    private void store(File dir, long retentionMs, long timeMs) {
+        caughtUpMs.set(dir, timeMs);
+        lastRetentionMs.set(dir, Math.max(retentionMs, 1)); // 0 stands for a missing file
+    }
+
+    private long shortest(File dir, long retentionMs) {
+        long lastMs = lastRetentionMs.get(dir);
+        return lastMs > 0 ? Math.min(lastMs, retentionMs) : retentionMs;
     }
 
     public synchronized void onEmptied(File dir) {

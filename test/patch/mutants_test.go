@@ -115,6 +115,12 @@ var mutants = map[build][]mutant{
 			to:   "false",
 		},
 		{
+			hook: "tombstones",
+			test: "TombstonesTest#aFullReplicaKeepsItsLogIfUncleanElectionsAreAllowed",
+			from: "!log.config.uncleanLeaderElectionEnable &&",
+			to:   "",
+		},
+		{
 			hook: "start-over",
 			test: "TombstonesTest#theOldCopyStaysUntilTheNewerValuesHaveArrived",
 			from: "truncateFullyAndStartAt(0,",

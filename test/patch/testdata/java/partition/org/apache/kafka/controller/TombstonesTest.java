@@ -20,6 +20,7 @@ import org.apache.kafka.common.record.SimpleRecord;
 import org.apache.kafka.common.requests.LeaderAndIsrRequest;
 import org.apache.kafka.storage.internals.log.Cleaner;
 import org.apache.kafka.storage.internals.log.LocalLog;
+import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogToClean;
 import org.apache.kafka.storage.internals.log.SkimpyOffsetMap;
 
@@ -281,6 +282,32 @@ public class TombstonesTest extends PartitionFixture {
         configure(Map.of("observer.broker.ids", "103"));
         receive(RETENTION_MS + 1, 20, 100);
         assertEquals(21, logEnd());
+    }
+
+    /** Kafka could elect the empty log, and the intact replicas would follow it. */
+    @Test
+    public void aFullReplicaKeepsItsLogIfUncleanElectionsAreAllowed() {
+        configure(Map.of("observer.broker.ids", "103"));
+        append(4, MemoryRecords.withTransactionalRecords(11, Compression.NONE, 7, (short) 0, 0, 3, RECORD), 12);
+        configureTopic(RETENTION_MS, true);
+        receive(RETENTION_MS + 1, 20, 100);
+        assertEquals(21, logEnd());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"60, 600, 0", "600, 60, 0", "600, 600, 21"})
+    public void theShorterRetentionCountsIfItChangesDuringAnAbsence(long secondsBefore, long secondsAfter, long end) {
+        configureTopic(secondsBefore * 1000, false);
+        receive(0, 11, 12);
+        restart(4);
+        configureTopic(secondsAfter * 1000, false);
+        receive(61_000, 20, 100);
+        assertEquals(end, logEnd());
+    }
+
+    private void configureTopic(long retentionMs, boolean allowsUncleanElections) {
+        partition().localLogOrException().updateConfig(new LogConfig(Map.of("cleanup.policy", "compact",
+            "delete.retention.ms", retentionMs, "unclean.leader.election.enable", allowsUncleanElections)));
     }
 
     /** A leader whose ISR has stopped fetching may have been replaced. */
