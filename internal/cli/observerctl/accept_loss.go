@@ -46,8 +46,8 @@ stopped replica, which offsets it will delete and which directory has them. To r
 'observerctl status'.
 
 After you confirm, it ends the transactions whose markers are lost, rewinds the stopped groups that may have read the
-records, and lets the replicas follow their leaders. No broker restarts. The replicas stay stopped if such a group
-has members, or if a group coordinator rejects writes. The decision covers only these replicas under their present
+records, and lets the replicas follow their leaders. No broker restarts. The replicas stay stopped while a group
+that reads these topics has members, or a coordinator is unavailable. The decision covers only these replicas under their present
 leaders.
 
 It exits with 1 if a replica stays stopped, if a transaction is left, if a producer has already ended one
@@ -88,6 +88,7 @@ func (o *acceptLossOptions) run(ctx context.Context, env *cmdutil.Env, selection
 		plan.SkipGroups = o.skipGroups
 		err = plan.ReadDetails(ctx, client)
 	}
+	o.outcome.Unchecked = plan.Unchecked
 	o.outcome.Replicas = slices.Concat(plan.Replicas, plan.Blocked)
 	if err != nil {
 		return err

@@ -198,7 +198,11 @@ func TestElectFailsIfAGroupHasReadAForkThatNoReplicaHasSeen(t *testing.T) {
 		c.Resume(4)
 
 		require.Equal(c.T, []string{"group"}, runElect(c, exit.Done, "--fenced --dry-run").Unverified)
-		require.Equal(c.T, []string{"group"}, runElect(c, exit.Failed, "--fenced").Unverified)
+		for range 2 {
+			require.Equal(c.T, []string{"group"}, runElect(c, exit.Failed, "--fenced").Unverified)
+		}
+		require.NoError(c.T, c.CommitOffset("group", "orders", 0, 0, -1))
+		runElect(c, exit.Done, "--fenced")
 	})
 }
 

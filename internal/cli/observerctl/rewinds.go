@@ -4,6 +4,7 @@ import (
 	"cmp"
 
 	"github.com/jedib0t/go-pretty/v6/table"
+	"github.com/samber/lo"
 
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/cluster/group"
@@ -17,6 +18,7 @@ func printRewinds(env *cmdutil.Env, rewinds []group.Rewind, result string) error
 	}
 	header := table.Row{"group", "partition", "commit", "new commit", "result"}
 	return cmdutil.PrintRows(env, true, rewinds, header, func(r group.Rewind) table.Row {
-		return table.Row{textutil.Sanitize(r.Group), r.PartitionID, r.From, r.To, cmp.Or(r.Problem, result)}
+		from := lo.Ternary[any](r.From == group.NoCommit, "none", r.From)
+		return table.Row{textutil.Sanitize(r.Group), r.PartitionID, from, r.To, cmp.Or(r.Problem, result)}
 	})
 }

@@ -47,11 +47,12 @@ type groupState struct {
 func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, unverified *[]string) group.Repair {
 	var mu sync.Mutex
 	ends := operate.GroupEnds(plan.note.OpenEnds())
+	source := plan.search(nil, plan.s).Source
 	return group.Repair{
 		Coordinators: group.NewCoordinators(client, s),
 		To:           ends.FirstLost,
 		Limit: func(key group.Key, commit group.Commit) int64 {
-			if plan.note.Checked && !slices.Contains(plan.note.Groups, key.Group) {
+			if plan.isRepaired(key.Group) {
 				return math.MaxInt64
 			}
 			contradicts := func(end operate.LogEnd) bool { return end.Contradicts(commit.Offset, commit.LeaderEpoch) }
@@ -60,9 +61,16 @@ func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, unverified *[]
 				defer mu.Unlock()
 				*unverified = sortedUnion(*unverified, []string{key.Group})
 			}
-			return ends.Limit(key.PartitionID, commit.LeaderEpoch)
+			// Only the plan's snapshot has the logs.
+			log := lo.FromPtr(plan.s.Partition(key.Topic, key.Partition))
+			return max(ends.Limit(key.PartitionID, commit.LeaderEpoch), log.Log(source(key.PartitionID)).Start.Value)
 		},
 	}
+}
+
+// isRepaired reports whether an earlier run has found that a group cannot skip records.
+func (plan *Plan) isRepaired(group string) bool {
+	return plan.note.Checked && !slices.Contains(plan.note.Groups, group)
 }
 
 // rewindGroups rewinds the groups that have no members, and withholds the topics that the others read.
@@ -80,7 +88,7 @@ func (r *run) rewindGroups(ctx context.Context) error {
 		g := r.groups.latest[name]
 		topics := g.Reads
 		if g.Err != nil && !errors.Is(g.Err, group.ErrHasMembers) {
-			topics = lo.Union(topics, lo.Map(g.Changes, func(c group.Change, _ int) string { return c.Topic }))
+			topics = topicsAtRisk(g)
 		}
 		topics = lo.Filter(topics, func(topic string, _ int) bool { return lo.HasKey(waiting, topic) })
 		for _, topic := range topics {
@@ -109,9 +117,7 @@ func (r *run) rewind(ctx context.Context) error {
 	}
 
 	groups, err := repair.RewindIdle(ctx, r.SkipGroups)
-	if isRepeated := r.groups.latest != nil; isRepeated {
-		r.excuseNewCommits(groups)
-	}
+	r.excuseNewMembers(groups)
 	r.groups.latest = lo.KeyBy(groups, func(g group.Group) string { return g.Name })
 	maps.DeleteFunc(r.groups.rewinds, func(_ group.Key, rewind group.Rewind) bool { return rewind.Problem != "" })
 	attempts := lo.KeyBy(group.Rewinds(groups), func(rewind group.Rewind) group.Key { return rewind.Key })
@@ -122,19 +128,19 @@ func (r *run) rewind(ctx context.Context) error {
 	return err
 }
 
-// excuseNewCommits drops the changes of the groups that have started since their partitions were elected. Without
-// leader epochs, a commit does not show whether the group has read new records or lost ones.
-func (r *run) excuseNewCommits(groups []group.Group) {
-	waiting := lo.KeyBy(r.waiting, func(e triage.Election) kafka.PartitionID { return e.PartitionID })
+// excuseNewMembers clears the errors of the groups that were repaired, and have started since their partitions were
+// elected. Without leader epochs, a commit does not show whether the group has read new records or lost ones.
+func (r *run) excuseNewMembers(groups []group.Group) {
+	waiting := lo.KeyBy(r.waiting, func(e triage.Election) string { return e.Topic })
+	isWaiting := func(topic string) bool { return lo.HasKey(waiting, topic) }
 	for i, g := range groups {
-		if !errors.Is(g.Err, group.ErrHasMembers) {
+		wasRepaired := r.isRepaired(g.Name) || r.groups.latest != nil && r.groups.latest[g.Name].Err == nil
+		isAtRisk := func(c group.Change) bool { return g.Affected[c.Key].LeaderEpoch >= 0 || isWaiting(c.Topic) }
+		if !wasRepaired || !errors.Is(g.Err, group.ErrHasMembers) {
 			continue
 		}
-		groups[i].Changes = lo.Reject(g.Changes, func(c group.Change, _ int) bool {
-			wasSafe := r.groups.rewinds[c.Key].Problem == ""
-			return wasSafe && g.Affected[c.Key].LeaderEpoch < 0 && !lo.HasKey(waiting, c.PartitionID)
-		})
-		if len(groups[i].Changes) == 0 {
+		groups[i].Changes = lo.Filter(g.Changes, func(c group.Change, _ int) bool { return isAtRisk(c) })
+		if len(groups[i].Changes) == 0 && !slices.ContainsFunc(g.Reads, isWaiting) {
 			groups[i].Err = nil
 		}
 	}
@@ -166,10 +172,15 @@ func (r *run) checkGroupsAgain(ctx context.Context) (err error) {
 
 // groupsLeft returns the groups that could still skip records in a partition that has been elected.
 func (r *run) groupsLeft() []string {
-	ends := operate.GroupEnds(r.note.OpenEnds())
+	elected := lo.KeyBy(r.note.OpenEnds(), func(end operate.LogEnd) string { return end.Topic })
 	groups := lo.Reject(lo.Values(r.groups.latest), func(g group.Group, _ int) bool {
-		isWithheld := func(c group.Change) bool { return !lo.HasKey(ends, c.PartitionID) }
-		return len(g.Changes) > 0 && lo.EveryBy(g.Changes, isWithheld)
+		topics := topicsAtRisk(g)
+		return len(topics) > 0 && lo.NoneBy(topics, func(topic string) bool { return lo.HasKey(elected, topic) })
 	})
-	return slices.Sorted(slices.Values(group.Failed(groups)))
+	return sortedUnion(group.Failed(groups), r.result.Unverified)
+}
+
+// topicsAtRisk returns the topics in which a group that has not been rewound could skip records.
+func topicsAtRisk(g group.Group) []string {
+	return lo.Union(g.Reads, lo.Map(g.Changes, func(c group.Change, _ int) string { return c.Topic }))
 }

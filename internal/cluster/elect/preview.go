@@ -63,7 +63,10 @@ func (plan *Plan) Examine(ctx context.Context, client *kafka.Client) error {
 
 // Groups returns what a run would do to the groups, unless they commit again before it.
 func (plan *Plan) Groups() GroupResult {
-	return GroupResult{Rewinds: group.Rewinds(plan.preview.groups), Unverified: plan.preview.unverified}
+	rewinds := lo.Reject(group.Rewinds(plan.preview.groups), func(r group.Rewind, _ int) bool {
+		return r.From == group.NoCommit
+	})
+	return GroupResult{Rewinds: rewinds, Unverified: plan.preview.unverified}
 }
 
 func (plan *Plan) examineTransactions(ctx context.Context, search txn.Search) error {
@@ -109,6 +112,9 @@ func (plan *Plan) applicationRisks() (risks []string) {
 		return names
 	}
 
+	add("These groups cannot be repaired until their members have left, so stop their consumers: %s. Killed ones leave "+
+		"after session.timeout.ms, which is 45 s by default. No topic that they read is elected before that.",
+		groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 && !plan.isRepaired(g.Name) }))
 	add("These groups are neither awaited nor rewound, and can skip new records: %s.", plan.SkipGroups)
 	add("These groups have read other records than the elected logs have at the same offsets, and skip those of the "+
 		"elected logs until you reset them: %s.", plan.preview.unverified)
@@ -120,9 +126,6 @@ func (plan *Plan) applicationRisks() (risks []string) {
 		return risks
 	}
 
-	add("The topics that these groups read are elected only once their members have left, so stop their consumers: %s. "+
-		"Killed ones leave after session.timeout.ms, which is 45 s by default.",
-		groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 }))
 	add("These groups have no members, because their consumers call assign(). Stop those first, or they can skip new "+
 		"records: %s.", groupsWhere(func(g group.Group) bool { return !g.Subscribed && len(g.Affected) > 0 }))
 	if slices.ContainsFunc(plan.Elections, func(e triage.Election) bool { return e.Topic == group.OffsetsTopic }) {

@@ -138,6 +138,8 @@ type Repair struct {
 	// Lost holds commits that were lost. Their groups are rewound even if they have no other commit. Without a committed
 	// offset, a consumer would use auto.offset.reset, which could skip to the end of the log.
 	Lost Commits
+	// RestoresLost also writes a commit of Lost again if the group has none in that partition, or a higher one.
+	RestoresLost bool
 	// Defers leaves the offsets of a group alone if an open transaction has commits for it. Whether they count is known
 	// only when the transaction has ended.
 	Defers bool
@@ -369,6 +371,14 @@ func (r Repair) change(key Key, current kafka.Value[Commit]) (change Change, nee
 
 	if resume, affected := r.resume(key, current.Value); affected && current.Known {
 		change.To = min(change.To, resume)
+	}
+
+	if lost, found := r.Lost[key]; found && r.RestoresLost && (!current.Known || lost.Offset < change.To) {
+		change.To = lost.Offset
+		if resume, affected := r.resume(key, lost); affected {
+			change.To = resume
+		}
+		return change, true
 	}
 
 	// An open transaction may be about to commit a lost offset. To override that commit, write a new commit now, even if

@@ -13,9 +13,13 @@ import (
 
 // This file rewinds groups without removing their members, which is all that is safe on brokers that cannot hold them.
 
+// NoCommit is Kafka's offset for a partition in which a group has no commit.
+const NoCommit = -1
+
 // Rewind is a commit that would make a group skip new records.
 type Rewind struct {
 	Key
+	// From can be [NoCommit].
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
 	// Problem is why the commit was not changed. It is empty if it was.
@@ -24,6 +28,10 @@ type Rewind struct {
 
 // ErrHasMembers is the [Group.Err] of a group that [Repair.RewindIdle] could not rewind.
 var ErrHasMembers = errors.New("it has members")
+
+// MustLeave reports whether the group can be repaired only once its members have left. Their positions can be beyond
+// its commits, so that is the case even if those are right.
+func (g Group) MustLeave() bool { return g.HasMembers && len(g.Changes)+len(g.Reads) > 0 }
 
 // RewindIdle examines all groups except the given ones, and lowers the commits of those that have no members.
 func (r Repair) RewindIdle(ctx context.Context, except []string) ([]Group, error) {
@@ -39,10 +47,10 @@ func (r Repair) RewindIdle(ctx context.Context, except []string) ([]Group, error
 	var idle, others []Group
 	for _, g := range groups {
 		switch {
-		case g.Err != nil || len(g.Changes) == 0:
-			others = append(others, g)
-		case g.HasMembers:
+		case g.Err == nil && g.MustLeave():
 			g.Err = ErrHasMembers
+			others = append(others, g)
+		case g.Err != nil || len(g.Changes) == 0:
 			others = append(others, g)
 		default:
 			g.OnlyIfIdle = true
@@ -63,10 +71,13 @@ func Rewinds(groups []Group) (rewinds []Rewind) {
 		problem := ""
 		if g.Err != nil {
 			problem = kafka.Reason(g.Err, "READ on the group and on its topics")
+		} else if g.MustLeave() {
+			problem = ErrHasMembers.Error()
 		}
 		for _, c := range g.Changes {
-			if c.To < c.From.Value || problem != "" {
-				rewinds = append(rewinds, Rewind{Key: c.Key, From: c.From.Value, To: c.To, Problem: problem})
+			from := lo.Ternary(c.From.Known, c.From.Value, NoCommit)
+			if c.To != from || problem != "" {
+				rewinds = append(rewinds, Rewind{Key: c.Key, From: from, To: c.To, Problem: problem})
 			}
 		}
 	}

@@ -26,13 +26,13 @@ const (
 )
 
 // Preview is like [Repair.Plan], but needs no coordinator. It reads their logs from the brokers that search selects,
-// which can take long. It counts the commits of all transactions, and the groups have no members.
+// which can take long. It counts the commits of open transactions, and the groups have no members.
 func (r Repair) Preview(ctx context.Context, search txn.Search, except []string) ([]Group, error) {
 	logs := make([]loggedGroups, len(r.Partitions()))
 	all, ctx := errgroup.WithContext(ctx)
 	all.SetLimit(parallelism)
 	for i, id := range r.Partitions() {
-		logs[i] = loggedGroups{commits: Commits{}, members: map[string]map[string]loggedMember{}}
+		logs[i] = loggedGroups{commits: Commits{}, open: map[int64]Commits{}, members: map[string]map[string]loggedMember{}}
 		if search.Source(id) != kafka.None {
 			all.Go(func() error { return search.Read(ctx, id, 0, logs[i].add) })
 		}
@@ -43,6 +43,9 @@ func (r Repair) Preview(ctx context.Context, search txn.Search, except []string)
 
 	byName := map[string]Group{}
 	for _, log := range logs {
+		for _, open := range log.open {
+			maps.Copy(log.commits, open)
+		}
 		keys := lo.GroupBy(lo.Keys(log.commits), func(key Key) string { return key.Group })
 		for _, name := range lo.Without(lo.Union(lo.Keys(keys), lo.Keys(log.members)), except...) {
 			g := Group{Name: name, Subscribed: lo.HasKey(log.members, name)}
@@ -68,6 +71,8 @@ func (r Repair) Preview(ctx context.Context, search txn.Search, except []string)
 // loggedGroups is the content of one partition of [OffsetsTopic].
 type loggedGroups struct {
 	commits Commits
+	// open holds the commits of each producer's open transaction.
+	open map[int64]Commits
 	// members is keyed by group and member ID. A group keeps its entry after its last consumer has left.
 	members map[string]map[string]loggedMember
 }
@@ -79,18 +84,34 @@ type loggedMember struct {
 }
 
 func (l loggedGroups) add(b recordbatch.Batch) error {
-	records, err := b.Records()
-	if err != nil || b.Is(recordbatch.Control) {
+	producer := b.Header.ProducerID
+	if b.Is(recordbatch.Control) {
+		marker, err := txn.MarkerOf(b)
+		if marker.Value.Committed {
+			maps.Copy(l.commits, l.open[producer])
+		}
+		delete(l.open, producer)
 		return err
 	}
+	commits := l.commits
+	if b.Is(recordbatch.Transactional) {
+		if l.open[producer] == nil {
+			l.open[producer] = Commits{}
+		}
+		commits = l.open[producer]
+	}
 
+	records, err := b.Records()
+	if err != nil {
+		return err
+	}
 	for _, r := range records {
 		if len(r.Key) < 2 {
 			continue
 		}
 		version := binary.BigEndian.Uint16(r.Key)
 		if version <= lastCommitKey {
-			err = l.commits.addRecord(r)
+			err = commits.addRecord(r)
 		} else {
 			err = l.addMembers(version, &kbin.Reader{Src: r.Key[2:]}, r.Value)
 		}

@@ -35,14 +35,20 @@ type Replica struct {
 	Problem string `json:"problem,omitempty"`
 
 	approval kafka.TruncationApproval
+	// fork is the first offset that the leader has lost. It is below From if retention has since deleted it here.
+	fork int64
 	// lastEpoch is the leader epoch of its last record.
 	lastEpoch int32
 }
+
+func (r Replica) isAhead() bool { return r.fork < r.Until }
 
 // Plan is what one run of 'observerctl accept-loss' does.
 type Plan struct {
 	// Replicas will follow their leaders. Blocked lists the selected replicas that cannot.
 	Replicas, Blocked []Replica
+	// Unchecked lists the partitions that must accept writes first, because groups or transactions depend on them.
+	Unchecked []kafka.PartitionID
 	// Rewinds is a preview, because the groups can commit until the plan runs.
 	Rewinds []group.Rewind
 	// Hanging lists the transactions whose markers are lost, and that the run ends.
@@ -53,11 +59,15 @@ type Plan struct {
 
 	s                *kafka.Snapshot
 	endsTransactions bool
+	// running lists the groups whose members have to leave.
+	running []string
+	// lostCommits holds the lowest lost commit of each position that has had no commit since the loss.
+	lostCommits group.Commits
 }
 
 // NewPlan plans to give up the lost records of the selected partitions. The snapshot must come from
 // [kafka.Client.Inspect]. It returns an [errkind.Refused] error if none of the stopped replicas can follow a leader, or
-// if the groups could not be rewound.
+// if the groups and transactions could not be repaired.
 func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 	plan := &Plan{s: s}
 	if err := cmp.Or(selection.Validate(s), operate.CheckTopics(s, nil)); err != nil {
@@ -87,24 +97,29 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 			"arguments, or restore its records first", textutil.JoinFirst(slices.Compact(omittedCoordinators)),
 			group.OffsetsTopic)
 	}
-	if failing := lo.Without(plan.unchecked(s), partitionsOf(plan.Replicas)...); len(failing) > 0 {
-		return plan, advice.Refusef(uncheckedText, formatPartitions(failing), advice.Step{Kind: advice.Status})
+	if plan.Unchecked = lo.Without(plan.unchecked(s), partitionsOf(plan.Replicas)...); len(plan.Unchecked) > 0 {
+		return plan, advice.Refusef(uncheckedText, formatPartitions(plan.Unchecked), advice.Step{Kind: advice.Status})
 	}
 	return plan, nil
 }
 
-const uncheckedText = "groups cannot be rewound while writes to %s fail, and they would skip records. Restore those " +
-	"writes first; %s shows the next steps"
+const uncheckedText = "groups and transactions cannot be repaired while writes to %s fail. Restore those writes " +
+	"first; %s shows the next steps"
 
-// unchecked returns the partitions of the group coordinators that reject writes, if a group may need a rewind.
-func (plan *Plan) unchecked(s *kafka.Snapshot) []kafka.PartitionID {
-	mayBeRead := func(r Replica) bool { return r.From < r.Until && r.Topic != group.OffsetsTopic }
-	if !slices.ContainsFunc(plan.Replicas, mayBeRead) {
+// unchecked returns the partitions of the group coordinators that reject writes, and those without a leader that are
+// needed to find the hanging transactions.
+func (plan *Plan) unchecked(s *kafka.Snapshot) (ids []kafka.PartitionID) {
+	if !plan.Deletes() {
 		return nil
 	}
-	return lo.Reject(group.NewCoordinators(nil, s).Partitions(), func(id kafka.PartitionID, _ int) bool {
-		return health.IsWritable(s, id)
-	})
+	mayHangAnywhere := plan.search(nil, s).CoordinatorsLostRecords()
+	for p := range health.Partitions(s) {
+		if p.Topic.Name == group.OffsetsTopic && p.State() != health.Writable ||
+			!p.HasLeader() && (p.Topic.Name == txn.StateTopic || mayHangAnywhere) {
+			ids = append(ids, p.PartitionID())
+		}
+	}
+	return ids
 }
 
 func formatPartitions(ids []kafka.PartitionID) string {
@@ -141,16 +156,14 @@ func (plan *Plan) add(p health.Partition, broker int32) {
 		return
 	}
 
-	r.Until = log.End.Value
-	r.From = min(max(log.Common.Value, log.Start.Value), r.Until)
+	r.fork, r.Until = log.Common.Value, log.End.Value
+	r.From = min(max(r.fork, log.Start.Value), r.Until)
 	r.MayStartOver = r.From < r.Until && compacts
 	plan.Replicas = append(plan.Replicas, r)
 }
 
 // Deletes reports whether a replica has records that its leader lacks.
-func (plan *Plan) Deletes() bool {
-	return slices.ContainsFunc(plan.Replicas, func(r Replica) bool { return r.From < r.Until })
-}
+func (plan *Plan) Deletes() bool { return slices.ContainsFunc(plan.Replicas, Replica.isAhead) }
 
 // IsEmpty reports whether no selected replica is stopped, and no earlier run has left its decisions behind.
 func (plan *Plan) IsEmpty() bool { return len(plan.Replicas) == 0 && !IsUnfinished(plan.s) }
@@ -160,8 +173,8 @@ func IsUnfinished(s *kafka.Snapshot) bool {
 	return len(s.Observers.NoteConfigs(kafka.AcceptedNote)) > 0
 }
 
-// ReadDetails fills in the directories, and the previews. It omits whatever cannot be read, because the
-// runner reports missing permissions. A DENY rule for some groups would escape the runner, and is an error.
+// ReadDetails fills in the directories, and the previews. It omits what the principal may not read, because the
+// runner reports missing permissions.
 func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) error {
 	disks := client.Disks(ctx, plan.s)
 	for i, r := range plan.Replicas {
@@ -174,35 +187,15 @@ func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) error {
 		return nil
 	}
 
-	groups, _ := plan.repair(client, plan.s).Plan(ctx, plan.SkipGroups)
-	plan.Rewinds = group.Rewinds(groups)
-	all := kafka.ToReadGroups(kafka.Wildcard)
-	missing, err := client.MissingPermissions(ctx, append(kafka.ToReadGroups(client.ListGroups(ctx, plan.s)...), all...))
-	if err != nil || len(missing) == 0 || slices.Contains(missing, all[0]) {
-		return err
-	}
-	return client.RefuseWithout(all) // the principal must not see their names
+	return plan.previewGroups(ctx, client)
 }
 
 func (plan *Plan) ends() operate.LogEnds {
 	ends := operate.LogEnds{}
 	for _, r := range plan.Replicas {
-		if r.From < r.Until {
-			ends[r.PartitionID] = append(ends[r.PartitionID], operate.LogEnd{Offset: r.From, Epoch: r.lastEpoch})
+		if r.isAhead() {
+			ends[r.PartitionID] = append(ends[r.PartitionID], operate.LogEnd{Offset: r.fork, Epoch: r.lastEpoch})
 		}
 	}
 	return ends
-}
-
-// repair moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit
-// has a later leader epoch than these records.
-func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot) group.Repair {
-	ends := plan.ends()
-	return group.Repair{
-		Coordinators: group.NewCoordinators(client, s),
-		To:           ends.FirstLost,
-		Limit: func(key group.Key, commit group.Commit) int64 {
-			return ends.Limit(key.PartitionID, commit.LeaderEpoch)
-		},
-	}
 }

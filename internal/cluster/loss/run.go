@@ -7,8 +7,8 @@ import (
 
 	"github.com/samber/lo"
 
-	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/group"
+	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
@@ -24,7 +24,7 @@ type Result struct {
 	Rewinds []group.Rewind `json:"rewinds,omitempty"`
 	// Failed lists the groups that could not be examined or rewound.
 	Failed []string `json:"groupsNotRewound,omitempty"`
-	// Unchecked lists the partitions of __consumer_offsets whose groups could not be checked, because they reject writes.
+	// Unchecked is as in [Plan].
 	Unchecked []kafka.PartitionID `json:"unchecked,omitempty"`
 	// Failing counts the plan's partitions that still reject writes.
 	Failing int `json:"failing"`
@@ -45,12 +45,12 @@ type Result struct {
 // Steps returns the plan for an [operate.Runner]. Its steps fill in result.
 //
 // Only the stopped replicas know which offsets are deleted, so the groups are rewound before those replicas resume.
-// A repeated run could not do it afterwards. The replicas of the coordinators come first, as a rewind is a write.
+// A repeated run could not do it afterwards. A coordinator that rejects writes comes first, as a rewind is a write.
 // Transactions are ended before the rewind, because a marker can commit offsets, and again once all writes work.
 func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	steps := &operate.Plan{Question: "Let these replicas follow their leaders?", Needs: operate.NeedsToConfigure(nil)}
 	coordinators, others := lo.FilterReject(plan.Replicas, func(r Replica, _ int) bool {
-		return r.Topic == group.OffsetsTopic
+		return r.Topic == group.OffsetsTopic && !health.IsWritable(plan.s, r.PartitionID)
 	})
 	if len(plan.Replicas) == 0 {
 		steps.Question = "Remove the decisions of an earlier run?"
@@ -71,12 +71,8 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	}
 	if plan.Deletes() {
 		steps.Question = "Delete these records for good?"
-		steps.Risks = []string{"These records were committed, and no leader has them. Copy the directories first if you " +
-			"need them. Stop the consumers too, because a group with members cannot be rewound."}
-		if len(plan.SkipGroups) > 0 {
-			steps.Risks = append(steps.Risks, fmt.Sprintf("These groups are not rewound, and can skip new records: %s.",
-				textutil.Sanitize(textutil.JoinFirst(plan.SkipGroups))))
-		}
+		steps.Risks = append(plan.groupRisks(), "These records were committed, and no leader has them. Copy the "+
+			"directories first if you need them. Stop all consumers of these topics, including those that call assign().")
 		if slices.ContainsFunc(plan.Replicas, func(r Replica) bool { return r.MayStartOver }) {
 			steps.Risks = append(steps.Risks, "The replicas of compacted topics may copy their whole logs again. They keep "+
 				"the old segments until they have, which takes disk space.")
@@ -113,28 +109,6 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 		return store(ctx, client, nil)
 	})
 	return steps
-}
-
-// rewindGroups waits for the resumed partitions of the coordinators. It fails unless no group can skip records.
-func (plan *Plan) rewindGroups(
-	ctx context.Context, client *kafka.Client, resumed []kafka.PartitionID, result *Result,
-) error {
-	s, _, err := safety.AwaitWrites(ctx, client, resumed)
-	if err != nil {
-		return err
-	}
-	if result.Unchecked = plan.unchecked(s); len(result.Unchecked) > 0 {
-		return fmt.Errorf(uncheckedText, formatPartitions(result.Unchecked), advice.Step{Kind: advice.Status})
-	}
-
-	groups, err := plan.repair(client, s).RewindIdle(ctx, plan.SkipGroups)
-	result.Rewinds, result.Failed = group.Rewinds(groups), group.Failed(groups)
-	if err == nil && len(result.Failed) > 0 {
-		return fmt.Errorf("the replicas stay stopped, because these groups could not be rewound, and would skip "+
-			"records: %s. Stop their consumers, or accept that with --skip-group",
-			textutil.Sanitize(textutil.JoinFirst(result.Failed)))
-	}
-	return err
 }
 
 func partitionsOf(replicas []Replica) []kafka.PartitionID {

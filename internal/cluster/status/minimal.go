@@ -8,6 +8,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/elect"
 	"observer-patch/internal/cluster/health"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/triage"
 )
@@ -15,7 +16,7 @@ import (
 // minimalAdvisor returns the advice for the minimal profile. restore.go has the part about lost records.
 func minimalAdvisor(f *Facts) Advisor {
 	a := Advisor{Rebuild: "stop such a broker, delete its directory of the partition, and start it"}
-	a.Restore, f.Divergence.obstacles = restoreAdvice(f.Snapshot)
+	a.Restore, f.Divergence.obstacles = restoreAdvice(f)
 	a.Advice = map[ID]func(*Finding){
 		BelowMinISR: f.adviseLowering,
 		NoLeader:    f.adviseElection,
@@ -72,8 +73,15 @@ func (f *Facts) adviseLowering(finding *Finding) {
 	if f.Leaderless > 0 || f.HasDiverged() || len(f.Unresponsive()) > 0 {
 		return
 	}
-	if plan, refusal := elect.NewPlan(f.Snapshot, nil); refusal == nil && len(plan.MinISR) > 0 {
-		forecast := advice.Forecast{Condition: advice.IfSiteLost, Effect: advice.LowersMinISR}
-		finding.Advise(advice.Elect, advice.Targets{}, forecast)
+	if step, found := lowerMinISR(f.Snapshot); found {
+		finding.Advice = append(finding.Advice, step)
 	}
+}
+
+// lowerMinISR returns the step that lowers min.insync.replicas of some topics, or of all, if that restores writes.
+func lowerMinISR(s *kafka.Snapshot, topics ...string) (step advice.Step, found bool) {
+	step = advice.Step{Kind: advice.Elect, Targets: advice.Targets{Partitions: topics}}
+	step.Forecast = advice.Forecast{Condition: advice.IfSiteLost, Effect: advice.LowersMinISR}
+	plan, refusal := elect.NewPlan(s, topics)
+	return step, refusal == nil && len(plan.MinISR) > 0
 }

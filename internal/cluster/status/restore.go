@@ -7,6 +7,7 @@ import (
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/elect"
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/loss"
@@ -31,7 +32,8 @@ type obstacle struct {
 }
 
 // restoreAdvice returns the alternatives, the safest first, or nil if no replica keeps lost records.
-func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure, obstacles []obstacle) {
+func restoreAdvice(f *Facts) (alternatives []advice.Procedure, obstacles []obstacle) {
+	s := f.Snapshot
 	var affected []health.Partition
 	for p := range health.Partitions(s) {
 		if keepsLostRecords(p) {
@@ -45,9 +47,9 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure, obstacle
 	repair := func(step advice.Step) {
 		alternatives = append(alternatives, advice.Procedure{Goal: advice.Repair, Steps: []advice.Step{step}})
 	}
-	acceptance, canAccept := acceptLoss(s)
-	if canAccept && acceptance.Forecast.Lossless {
-		repair(acceptance)
+	acceptance := acceptLoss(f)
+	if len(acceptance) == 1 && acceptance[0].Forecast.Lossless {
+		repair(acceptance[0])
 		return alternatives, nil
 	}
 	start, isAnyOffline := startReplicas(s)
@@ -77,8 +79,8 @@ func restoreAdvice(s *kafka.Snapshot) (alternatives []advice.Procedure, obstacle
 			alternatives = append(alternatives, election)
 		}
 	}
-	if canAccept {
-		alternatives = append(alternatives, advice.Procedure{Goal: advice.AcceptLoss, Steps: []advice.Step{acceptance}})
+	if len(acceptance) > 0 {
+		alternatives = append(alternatives, advice.Procedure{Goal: advice.AcceptLoss, Steps: acceptance})
 	}
 	return alternatives, obstacles
 }
@@ -113,14 +115,29 @@ func electOthers(s *kafka.Snapshot) (step advice.Step, found bool) {
 	return step, refusal == nil
 }
 
-// acceptLoss returns the step that lets the stopped replicas follow their leaders, if any of them can.
-func acceptLoss(s *kafka.Snapshot) (step advice.Step, isPossible bool) {
-	plan, refusal := loss.NewPlan(s, nil)
-	step = advice.Step{Kind: advice.AcceptTheLoss, Forecast: advice.Forecast{Effect: advice.GivesUpLostRecords}}
+// acceptLoss returns the steps that let the stopped replicas follow their leaders, if any of them can.
+func acceptLoss(f *Facts) []advice.Step {
+	plan, refusal := loss.NewPlan(f.Snapshot, nil)
+	step := advice.Step{Kind: advice.AcceptTheLoss, Forecast: advice.Forecast{Effect: advice.GivesUpLostRecords}}
 	if !plan.Deletes() {
 		step.Forecast = advice.Forecast{Effect: advice.ResumesReplicas, Lossless: true}
 	}
-	return step, refusal == nil && len(plan.Replicas) > 0
+	if refusal == nil && len(plan.Replicas) > 0 {
+		return []advice.Step{step}
+	}
+
+	// An election of the partitions without a leader is advised separately.
+	isLeaderless := func(id kafka.PartitionID) bool { return f.Snapshot.LeaderOf(id) == kafka.None }
+	if len(plan.Unchecked) == 0 || slices.ContainsFunc(plan.Unchecked, isLeaderless) {
+		return nil
+	}
+	if promotion := f.outage().PromotionSteps(); len(promotion) > 0 {
+		return append(promotion, step)
+	}
+	if lowering, found := lowerMinISR(f.Snapshot, group.OffsetsTopic); found {
+		return []advice.Step{lowering, step}
+	}
+	return nil
 }
 
 func checkLossUncertain(f *Facts) *Finding {
