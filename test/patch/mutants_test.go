@@ -110,7 +110,7 @@ var mutants = map[build][]mutant{
 		},
 		{
 			hook: "tombstones",
-			test: "TombstonesTest#aFullReplicaStartsOverIfItMayHaveMissedACommit(java.lang.String,long,long)",
+			test: "TruncationTest#aFullReplicaStartsOverIfItMayHaveMissedACommit(java.lang.String,long,long)",
 			from: "log.producerStateManager.firstUndecidedOffset.isPresent",
 			to:   "false",
 		},

@@ -47,8 +47,8 @@ stopped replica, which offsets it will delete and which directory has them. To r
 
 After you confirm, it ends the transactions whose markers are lost, rewinds the stopped groups that may have read the
 records, and lets the replicas follow their leaders. No broker restarts. The replicas stay stopped while a group
-that reads these topics has members, or a coordinator is unavailable. The decision covers only these replicas under their present
-leaders.
+that reads these topics has members, or a coordinator is unavailable. The decision covers only these replicas under
+their present leaders.
 
 It exits with 1 if a replica stays stopped, if a transaction is left, if a producer has already ended one
 in the wrong way, or if writes still fail. If it is interrupted, run it again.

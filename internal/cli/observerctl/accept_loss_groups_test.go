@@ -52,13 +52,12 @@ func TestAcceptLossRewindsBelowTheStartOfTheStoppedReplica(t *testing.T) {
 	})
 }
 
-func TestAcceptLossWritesALostCommitAgainIfTheGroupWouldSkipRecords(t *testing.T) {
+func TestAGroupThatHasLostCommitsSkipsNothing(t *testing.T) {
 	for name, test := range map[string]struct {
 		kept, lost, later []int64
 		want              int64
 	}{
-		"its only commits":         {lost: []int64{2, 3}, want: 2},
-		"a rewind":                 {kept: []int64{5}, lost: []int64{2}, want: 2},
+		"its only commits":         {lost: []int64{2, 3}, want: 0},
 		"progress":                 {kept: []int64{1}, lost: []int64{3}, want: 1},
 		"a commit after that loss": {lost: []int64{2}, later: []int64{4}, want: 4},
 	} {
@@ -153,4 +152,18 @@ func TestStatusLeadsToAcceptLossIfTheCoordinatorRejectsWrites(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestStatusAdvisesNoPromotionThatLeavesTheCoordinatorFailing(t *testing.T) {
+	onMinimalClusters(t, ctltest.TwoObservers, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, []int32{1, 2, 3})
+		c.Stop(2, 3)
+		c.Kill(1)
+		c.Truncate("orders", 0, 1, 2)
+		c.Start(1)
+
+		for _, alternative := range c.Status(exit.Failed).Advice {
+			require.NotEqual(c.T, advice.AcceptLoss, alternative.Goal)
+		}
+	})
 }

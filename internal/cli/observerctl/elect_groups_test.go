@@ -121,3 +121,18 @@ func TestThePlanCountsNoAbortedCommit(t *testing.T) {
 		})
 	}
 }
+
+func TestAGroupThatHasReadNewRecordsNeedNotStopForALaterRun(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+		c.CreateTopic(fakekafka.TransactionsTopic, 1, ctltest.OneObserver)
+		c.Kill(1, 2, 3)
+		runElect(c, exit.Failed, "--fenced orders "+fakekafka.OffsetsTopic)
+		member := c.NewConsumer(fakekafka.ConsumerSpec{Group: "billing", Topics: []string{"orders"}, Earliest: true})
+		c.Write("orders", 2)
+		member.Poll()
+		require.NoError(c.T, member.Commit())
+
+		runElect(c, exit.Done, "--fenced")
+	})
+}

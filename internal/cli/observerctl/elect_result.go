@@ -65,8 +65,8 @@ func (o *electOptions) printGroups(env *cmdutil.Env) error {
 	o.printNames(env, r.Failed, "These groups were not rewound, and may skip new records: %s. Stop their consumers, or "+
 		"remove the cause above, and run the command again.")
 	o.printNames(env, r.Unverified, "These groups have read other records than the elected logs have at the same "+
-		"offsets: %s. No running replica knows where the logs begin to differ. Reset the groups to before the loss, or accept "+
-		"with --skip-group that they skip records, and run the command again.")
+		"offsets: %s. No running replica knows where the logs begin to differ. Reset the groups to before the loss, or "+
+		"accept with --skip-group that they skip records, and run the command again.")
 	return err
 }
 

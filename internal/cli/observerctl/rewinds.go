@@ -4,7 +4,6 @@ import (
 	"cmp"
 
 	"github.com/jedib0t/go-pretty/v6/table"
-	"github.com/samber/lo"
 
 	"observer-patch/internal/cli/observerctl/cmdutil"
 	"observer-patch/internal/cluster/group"
@@ -18,7 +17,10 @@ func printRewinds(env *cmdutil.Env, rewinds []group.Rewind, result string) error
 	}
 	header := table.Row{"group", "partition", "commit", "new commit", "result"}
 	return cmdutil.PrintRows(env, true, rewinds, header, func(r group.Rewind) table.Row {
-		from := lo.Ternary[any](r.From == group.NoCommit, "none", r.From)
+		var from any = r.From
+		if r.From == group.NoCommit {
+			from = "none"
+		}
 		return table.Row{textutil.Sanitize(r.Group), r.PartitionID, from, r.To, cmp.Or(r.Problem, result)}
 	})
 }

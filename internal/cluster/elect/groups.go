@@ -52,7 +52,7 @@ func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, unverified *[]
 		Coordinators: group.NewCoordinators(client, s),
 		To:           ends.FirstLost,
 		Limit: func(key group.Key, commit group.Commit) int64 {
-			if plan.isRepaired(key.Group) {
+			if plan.wasChecked(key.Group) {
 				return math.MaxInt64
 			}
 			contradicts := func(end operate.LogEnd) bool { return end.Contradicts(commit.Offset, commit.LeaderEpoch) }
@@ -68,9 +68,21 @@ func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot, unverified *[]
 	}
 }
 
-// isRepaired reports whether an earlier run has found that a group cannot skip records.
-func (plan *Plan) isRepaired(group string) bool {
+// wasChecked reports whether an earlier run has found that a group cannot skip records.
+func (plan *Plan) wasChecked(group string) bool {
 	return plan.note.Checked && !slices.Contains(plan.note.Groups, group)
+}
+
+// isRepaired is also true if the group has committed, in each topic that it reads, a leader epoch from after the
+// election. A client that knows epochs validates its other positions too (KIP-320).
+func (plan *Plan) isRepaired(g group.Group, ends operate.LogEnds) bool {
+	var current []string
+	for key, commit := range g.Affected {
+		if ends.Limit(key.PartitionID, commit.LeaderEpoch) == math.MaxInt64 {
+			current = append(current, key.Topic)
+		}
+	}
+	return plan.wasChecked(g.Name) || lo.Every(current, topicsAtRisk(g))
 }
 
 // rewindGroups rewinds the groups that have no members, and withholds the topics that the others read.
@@ -133,8 +145,9 @@ func (r *run) rewind(ctx context.Context) error {
 func (r *run) excuseNewMembers(groups []group.Group) {
 	waiting := lo.KeyBy(r.waiting, func(e triage.Election) string { return e.Topic })
 	isWaiting := func(topic string) bool { return lo.HasKey(waiting, topic) }
+	ends := operate.GroupEnds(r.note.OpenEnds())
 	for i, g := range groups {
-		wasRepaired := r.isRepaired(g.Name) || r.groups.latest != nil && r.groups.latest[g.Name].Err == nil
+		wasRepaired := r.isRepaired(g, ends) || r.groups.latest != nil && r.groups.latest[g.Name].Err == nil
 		isAtRisk := func(c group.Change) bool { return g.Affected[c.Key].LeaderEpoch >= 0 || isWaiting(c.Topic) }
 		if !wasRepaired || !errors.Is(g.Err, group.ErrHasMembers) {
 			continue
@@ -175,7 +188,7 @@ func (r *run) groupsLeft() []string {
 	elected := lo.KeyBy(r.note.OpenEnds(), func(end operate.LogEnd) string { return end.Topic })
 	groups := lo.Reject(lo.Values(r.groups.latest), func(g group.Group, _ int) bool {
 		topics := topicsAtRisk(g)
-		return len(topics) > 0 && lo.NoneBy(topics, func(topic string) bool { return lo.HasKey(elected, topic) })
+		return len(topics) > 0 && lo.EveryBy(topics, func(topic string) bool { return !lo.HasKey(elected, topic) })
 	})
 	return sortedUnion(group.Failed(groups), r.result.Unverified)
 }

@@ -11,6 +11,7 @@ import (
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/triage"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/textutil"
@@ -102,7 +103,7 @@ func (plan *Plan) applicationRisks() (risks []string) {
 	groupsWhere := func(match func(g group.Group) bool) []string {
 		return group.Names(lo.Filter(plan.preview.groups, func(g group.Group, _ int) bool { return match(g) }))
 	}
-	search := plan.search(nil, plan.s)
+	search, ends := plan.search(nil, plan.s), operate.GroupEnds(plan.note.OpenEnds())
 	partitionsWhere := func(match func(p health.Partition) bool) (names []string) {
 		for p := range health.Partitions(plan.s) {
 			if match(p) {
@@ -114,7 +115,7 @@ func (plan *Plan) applicationRisks() (risks []string) {
 
 	add("These groups cannot be repaired until their members have left, so stop their consumers: %s. Killed ones leave "+
 		"after session.timeout.ms, which is 45 s by default. No topic that they read is elected before that.",
-		groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 && !plan.isRepaired(g.Name) }))
+		groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 && !plan.isRepaired(g, ends) }))
 	add("These groups are neither awaited nor rewound, and can skip new records: %s.", plan.SkipGroups)
 	add("These groups have read other records than the elected logs have at the same offsets, and skip those of the "+
 		"elected logs until you reset them: %s.", plan.preview.unverified)

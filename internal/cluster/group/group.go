@@ -138,7 +138,7 @@ type Repair struct {
 	// Lost holds commits that were lost. Their groups are rewound even if they have no other commit. Without a committed
 	// offset, a consumer would use auto.offset.reset, which could skip to the end of the log.
 	Lost Commits
-	// RestoresLost also writes a commit of Lost again if the group has none in that partition, or a higher one.
+	// RestoresLost writes each commit of Lost whose group has none in that partition.
 	RestoresLost bool
 	// Defers leaves the offsets of a group alone if an open transaction has commits for it. Whether they count is known
 	// only when the transaction has ended.
@@ -373,11 +373,8 @@ func (r Repair) change(key Key, current kafka.Value[Commit]) (change Change, nee
 		change.To = min(change.To, resume)
 	}
 
-	if lost, found := r.Lost[key]; found && r.RestoresLost && (!current.Known || lost.Offset < change.To) {
+	if lost, found := r.Lost[key]; found && r.RestoresLost && !current.Known {
 		change.To = lost.Offset
-		if resume, affected := r.resume(key, lost); affected {
-			change.To = resume
-		}
 		return change, true
 	}
 

@@ -75,7 +75,10 @@ func Rewinds(groups []Group) (rewinds []Rewind) {
 			problem = ErrHasMembers.Error()
 		}
 		for _, c := range g.Changes {
-			from := lo.Ternary(c.From.Known, c.From.Value, NoCommit)
+			from := c.From.Value
+			if !c.From.Known {
+				from = NoCommit
+			}
 			if c.To != from || problem != "" {
 				rewinds = append(rewinds, Rewind{Key: c.Key, From: from, To: c.To, Problem: problem})
 			}

@@ -3,14 +3,13 @@ package loss
 import (
 	"context"
 	"fmt"
-	"maps"
+	"slices"
 
 	"github.com/samber/lo"
 
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
-	"observer-patch/internal/cluster/kafka/recordbatch"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/textutil"
@@ -21,7 +20,8 @@ import (
 func (plan *Plan) previewGroups(ctx context.Context, client *kafka.Client) error {
 	all := kafka.ToReadGroups(kafka.Wildcard)
 	required := append(kafka.OnTopics([]string{group.OffsetsTopic}, kafka.OpRead), all...)
-	missing, err := client.MissingPermissions(ctx, append(kafka.ToReadGroups(client.ListGroups(ctx, plan.s)...), required...))
+	listed := kafka.ToReadGroups(client.ListGroups(ctx, plan.s)...)
+	missing, err := client.MissingPermissions(ctx, append(listed, required...))
 	switch {
 	case err != nil || lo.Some(missing, required):
 		return err
@@ -38,34 +38,23 @@ func (plan *Plan) previewGroups(ctx context.Context, client *kafka.Client) error
 	return nil
 }
 
-// readLostCommits compares the coordinators' stopped replicas with their leaders. A group that has lost its only commit
-// would start at auto.offset.reset, and one that has lost a rewind would skip records again.
+// readLostCommits reads the coordinators' stopped replicas. A group that has lost its only commit of a partition would
+// start at auto.offset.reset. It goes to the start of the log instead, because the lost offset may have been aborted,
+// or may point into records that are lost too.
 func (plan *Plan) readLostCommits(ctx context.Context, client *kafka.Client) error {
-	plan.lostCommits = group.Commits{}
+	lost := group.Commits{}
 	for _, r := range plan.Replicas {
 		if r.Topic != group.OffsetsTopic || r.From == r.Until {
 			continue
 		}
-		lost, later := group.Commits{}, group.Commits{}
-		keepLowest := func(b recordbatch.Batch) error {
-			commits := group.Commits{}
-			err := commits.Add(b)
-			for key, commit := range commits {
-				if lowest, found := lost[key]; !found || commit.Offset < lowest.Offset {
-					lost[key] = commit
-				}
-			}
-			return err
-		}
 		stopped := txn.Search{Client: client, Snapshot: plan.s, Source: func(kafka.PartitionID) int32 { return r.Broker }}
-		if err := stopped.Read(ctx, r.PartitionID, r.From, keepLowest); err != nil {
+		if err := stopped.Read(ctx, r.PartitionID, r.From, lost.Add); err != nil {
 			return err
 		}
-		if err := plan.search(client, plan.s).Read(ctx, r.PartitionID, r.fork, later.Add); err != nil {
-			return err
-		}
-		maps.Copy(plan.lostCommits, lo.OmitByKeys(lost, lo.Keys(later)))
 	}
+	plan.lostCommits = lo.MapValues(lost, func(_ group.Commit, key group.Key) group.Commit {
+		return group.Commit{Offset: plan.s.LeaderLog(key.PartitionID).Start.Value}
+	})
 	return nil
 }
 
@@ -93,6 +82,9 @@ func (plan *Plan) groupRisks() (risks []string) {
 		}
 	}
 	add("The replicas stay stopped while these groups have members, so stop their consumers: %s.", plan.running)
+	losing := lo.Uniq(lo.Map(lo.Keys(plan.lostCommits), func(key group.Key, _ int) string { return key.Group }))
+	slices.Sort(losing)
+	add("These groups lose their last commits, so repeat any reset from just before the loss: %s.", losing)
 	add("These groups are not rewound, and can skip new records: %s.", plan.SkipGroups)
 	return risks
 }

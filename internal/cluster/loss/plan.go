@@ -61,7 +61,7 @@ type Plan struct {
 	endsTransactions bool
 	// running lists the groups whose members have to leave.
 	running []string
-	// lostCommits holds the lowest lost commit of each position that has had no commit since the loss.
+	// lostCommits has the start of the log for each position that has lost a commit.
 	lostCommits group.Commits
 }
 
@@ -76,7 +76,7 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 
 	var omittedCoordinators []string
 	for p := range health.Partitions(s) {
-		for _, broker := range p.Replicas {
+		for _, broker := range slices.Sorted(slices.Values(p.Replicas)) {
 			switch {
 			case !p.KeepsLostRecords(broker):
 			case selection.Selects(p):
@@ -164,6 +164,16 @@ func (plan *Plan) add(p health.Partition, broker int32) {
 
 // Deletes reports whether a replica has records that its leader lacks.
 func (plan *Plan) Deletes() bool { return slices.ContainsFunc(plan.Replicas, Replica.isAhead) }
+
+// offlineReplicas returns the brokers with an offline replica of the plan's partitions.
+func (plan *Plan) offlineReplicas() (brokers []int32) {
+	for _, id := range partitionsOf(plan.Replicas) {
+		p, _ := health.Find(plan.s, id)
+		brokers = lo.Union(brokers, lo.Filter(p.Replicas, func(id int32, _ int) bool { return p.IsOffline(id) }))
+	}
+	slices.Sort(brokers)
+	return brokers
+}
 
 // IsEmpty reports whether no selected replica is stopped, and no earlier run has left its decisions behind.
 func (plan *Plan) IsEmpty() bool { return len(plan.Replicas) == 0 && !IsUnfinished(plan.s) }

@@ -72,7 +72,11 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	if plan.Deletes() {
 		steps.Question = "Delete these records for good?"
 		steps.Risks = append(plan.groupRisks(), "These records were committed, and no leader has them. Copy the "+
-			"directories first if you need them. Stop all consumers of these topics, including those that call assign().")
+			"directories first if you need them. Stop the consumers and the transactional producers of these topics.")
+		if offline := plan.offlineReplicas(); len(offline) > 0 {
+			steps.Risks = append(steps.Risks, fmt.Sprintf("The replicas on %s are offline. If they have these records too, "+
+				"they stop when they return; then run this command again.", textutil.Brokers(offline)))
+		}
 		if slices.ContainsFunc(plan.Replicas, func(r Replica) bool { return r.MayStartOver }) {
 			steps.Risks = append(steps.Risks, "The replicas of compacted topics may copy their whole logs again. They keep "+
 				"the old segments until they have, which takes disk space.")

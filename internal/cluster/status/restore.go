@@ -131,8 +131,10 @@ func acceptLoss(f *Facts) []advice.Step {
 	if len(plan.Unchecked) == 0 || slices.ContainsFunc(plan.Unchecked, isLeaderless) {
 		return nil
 	}
-	if promotion := f.outage().PromotionSteps(); len(promotion) > 0 {
-		return append(promotion, step)
+	ofCoordinators, narrowed := f.outage(), *f.Snapshot
+	narrowed.Topics, ofCoordinators.Snapshot = []kafka.Topic{*f.Snapshot.Topic(group.OffsetsTopic)}, &narrowed
+	if len(ofCoordinators.PromotionSteps()) > 0 {
+		return append(f.outage().PromotionSteps(), step)
 	}
 	if lowering, found := lowerMinISR(f.Snapshot, group.OffsetsTopic); found {
 		return []advice.Step{lowering, step}
