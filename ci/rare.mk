@@ -119,7 +119,7 @@ suite:
 
 ## drills: simulate random incidents, and follow the advice of 'observerctl status' (make drills COUNT=1000 SEED=7)
 drills:
-	$(ON_TMPFS) $(LONG_TEST) -cpu 1 -run TestModel ./test/robustness/drill \
+	$(ON_TMPFS) $(LONG_TEST) -cpu 1 -run '^Test(Model|MinimalProfile)' ./test/robustness/drill \
 	  -seed $(or $(SEED),0) -drills $(or $(COUNT),100000) $(ARGS)
 
 # The steps of 'make evidence', as defined in test/evidence/inventory/required.go. Each step skips existing results.
