@@ -2,11 +2,13 @@ package observerctl_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
 	"observer-patch/internal/cluster/group"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/test/fakekafka"
 	"observer-patch/test/framework/ctltest"
 )
@@ -135,4 +137,36 @@ func TestAGroupThatHasReadNewRecordsNeedNotStopForALaterRun(t *testing.T) {
 
 		runElect(c, exit.Done, "--fenced")
 	})
+}
+
+// The brokers that have to stop for the restore leave the coordinator below min.insync.replicas.
+func TestARestoreRewindsGroupsWhoseCoordinatorRejectsWrites(t *testing.T) {
+	for name, test := range map[string]struct {
+		coordinators []int32
+		promotion    string
+	}{
+		"a promoted observer leads it": {ctltest.OneObserver, "under-min-isr"},
+		"a full replica leads it":      {[]int32{1, 2, 5, 4}, "none"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+				c.SetDefault("observer.broker.ids", "4")
+				c.Diverge()
+				c.SetDefault("observer.promotion", test.promotion)
+				c.CreateTopic(fakekafka.OffsetsTopic, 1, test.coordinators)
+				require.NoError(c.T, c.CommitOffset("billing", "orders", 0, 4, -1))
+				for _, broker := range []int32{3, 2, 1} {
+					c.Stop(broker)
+					time.Sleep(time.Minute)
+				}
+
+				require.Empty(c.T, runElect(c, exit.Done, "--fenced orders").Withheld)
+
+				require.EqualValues(c.T, 2, c.CommittedOffset("billing", "orders", 0))
+				c.Start(1, 2, 3)
+				obeyStatus(c, func() {})
+				require.NotContains(c.T, c.TopicConfigs(fakekafka.OffsetsTopic), kafka.MinISRKey)
+			})
+		})
+	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/samber/lo"
 
+	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/health"
 	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/operate"
@@ -42,6 +43,11 @@ func (plan *Plan) lowerMinISR(selection operate.Selector) {
 			if p.Topic.Name == txn.StateTopic && !p.HasLeader() && p.MinISR() > 1 {
 				lowering.Add(p.Topic, 1)
 			}
+		case len(elected) > 0 && p.Topic.Name == group.OffsetsTopic && p.State() == health.BelowMinISR:
+			// A rewind is a write, and no topic is elected before its groups are rewound.
+			plan.stranded = append(plan.stranded, p.PartitionID())
+			lowering.Add(p.Topic, len(p.ISR))
+			plan.tooFew[p.Topic.Name] = true
 		case needsELR(p):
 			wouldStrand[p.Topic.Name] = fmt.Sprintf("%s would then stay without a leader when its brokers return; "+
 				"elect it too, or start them", p.Name())
