@@ -214,8 +214,13 @@ func electKeptLogs(s *kafka.Snapshot, partitions []health.Partition) (election a
 		return election, []obstacle{{names, "elect would refuse: " + refusal.Error()}}
 	case len(obstacles) > 0:
 		blocked := lo.KeyBy(obstacles, func(o obstacle) string { return o.partitions[0] })
-		others := lo.Reject(partitions, func(p health.Partition, _ int) bool { return lo.HasKey(blocked, p.Name()) })
+		left, others := lo.FilterReject(partitions, func(p health.Partition, _ int) bool {
+			return lo.HasKey(blocked, p.Name())
+		})
 		election, more := electKeptLogs(s, others)
+		if slices.ContainsFunc(left, func(p health.Partition) bool { return hidesKeptLog(election, p) }) {
+			return advice.Procedure{}, append(obstacles, more...)
+		}
 		return election, append(obstacles, more...)
 	case !health.QuorumSurvives(s, stop):
 		return election, []obstacle{{names, "the controller quorum would not survive without " + textutil.Brokers(stop)}}
@@ -233,6 +238,14 @@ func electKeptLogs(s *kafka.Snapshot, partitions []health.Partition) (election a
 		}
 	}
 	return election, nil
+}
+
+// hidesKeptLog reports whether a procedure stops some, but not all, of the brokers that keep a partition's lost
+// records. A report from the middle of that procedure would then advise a log that may not be the best.
+func hidesKeptLog(election advice.Procedure, p health.Partition) bool {
+	stop, _ := lo.Find(election.Steps, func(step advice.Step) bool { return step.Kind == advice.StopBrokers })
+	keepers := lo.Filter(p.Replicas, func(id int32, _ int) bool { return p.KeepsLostRecords(id) })
+	return lo.Some(stop.Targets.Brokers, keepers) && !lo.Every(stop.Targets.Brokers, keepers)
 }
 
 // findObstacles returns one obstacle for each partition whose records the plan would not restore, after the given

@@ -47,6 +47,12 @@ func TestMinimalProfile(t *testing.T) {
 	}
 }
 
+// Two brokers keep lost records of one topic, and the one with more records has to stop for the other topic.
+func TestARestoreHidesNoBetterLog(t *testing.T) {
+	tier.CI(t)
+	synctest.Test(t, func(t *testing.T) { newMinimalDrill(t, 1200647).operate() })
+}
+
 type minimalDrill struct {
 	*fakekafka.Cluster
 	t      *testing.T
