@@ -117,8 +117,8 @@ func (plan *Plan) applicationRisks() (risks []string) {
 		"after session.timeout.ms, which is 45 s by default. No topic that they read is elected before that.",
 		groupsWhere(func(g group.Group) bool { return len(g.Reads) > 0 && !plan.isRepaired(g, ends) }))
 	add("These groups are neither awaited nor rewound, and can skip new records: %s.", plan.SkipGroups)
-	add("These groups have read other records than the elected logs have at the same offsets, and skip those of the "+
-		"elected logs until you reset them: %s.", plan.preview.unverified)
+	add("These groups have read records that differ from the elected logs. They will skip records unless you reset "+
+		"them: %s.", plan.preview.unverified)
 	if plan.preview.groupsErr != nil {
 		risks = append(risks, fmt.Sprintf("The groups could not be listed in advance: %s. Stop the consumers that call "+
 			"assign(), or they can skip new records.", kafka.Reason(plan.preview.groupsErr, "READ on "+group.OffsetsTopic)))

@@ -97,7 +97,8 @@ func (plan *Plan) rewindGroups(
 	if err != nil {
 		return err
 	}
-	if result.Unchecked = plan.unchecked(s); len(result.Unchecked) > 0 {
+	result.Unchecked = plan.unchecked(s)
+	if len(result.Unchecked) > 0 {
 		return fmt.Errorf(uncheckedText, formatPartitions(result.Unchecked), advice.Step{Kind: advice.Status})
 	}
 

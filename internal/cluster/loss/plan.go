@@ -61,7 +61,7 @@ type Plan struct {
 	endsTransactions bool
 	// running lists the groups whose members have to leave.
 	running []string
-	// lostCommits has the start of the log for each position that has lost a commit.
+	// lostCommits maps each group and partition with a lost commit to the log start offset.
 	lostCommits group.Commits
 }
 
@@ -97,7 +97,8 @@ func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
 			"arguments, or restore its records first", textutil.JoinFirst(slices.Compact(omittedCoordinators)),
 			group.OffsetsTopic)
 	}
-	if plan.Unchecked = lo.Without(plan.unchecked(s), partitionsOf(plan.Replicas)...); len(plan.Unchecked) > 0 {
+	plan.Unchecked = lo.Without(plan.unchecked(s), partitionsOf(plan.Replicas)...)
+	if len(plan.Unchecked) > 0 {
 		return plan, advice.Refusef(uncheckedText, formatPartitions(plan.Unchecked), advice.Step{Kind: advice.Status})
 	}
 	return plan, nil
