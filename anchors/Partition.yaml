@@ -67,6 +67,9 @@ anchors:
   before: "def isUnderReplicated: Boolean ="
 - hunk: lag/epoch
   before: "leaderEpochStartOffsetOpt = Some(leaderEpochStartOffset)"
+- hunk: stored-configs
+  in: "class Partition(val topicPartition"
+  before: "def isUnderReplicated: Boolean ="
 - hunk: succession/declare
   in: "class Partition(val topicPartition"
   before: "def isUnderReplicated: Boolean ="

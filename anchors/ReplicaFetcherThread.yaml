@@ -24,6 +24,8 @@ anchors:
   before: "override def doWork("
 - hunk: lineage-fetch
   after: "val logAppendInfo = partition.appendRecordsToFollowerOrFutureReplica("
+- hunk: stored-configs
+  before: "override def doWork("
 - hunk: truncation-guard
   before: "override def doWork("
   older: [{releases: "<4.1", from: .orElse, to: .getOrElse}]

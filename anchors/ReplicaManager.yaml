@@ -1,5 +1,7 @@
 file: core/src/main/scala/kafka/server/ReplicaManager.scala
-import: org.apache.kafka.metadata.observer._
+import:
+- org.apache.kafka.common.config.ConfigResource
+- org.apache.kafka.metadata.observer._
 anchors:
 - hunk: read-replica
   in: ["class ReplicaManager(", "def findPreferredReadReplica("]
@@ -24,6 +26,14 @@ anchors:
   after: 'scheduler.schedule("isr-expiration"'
 - hunk: refusal
   before: "def startup("
+- hunk: stored-configs
+  before: "def startup("
+  older:
+  - {releases: "<4.3", from: org.apache.kafka.metadata.KRaft, to: kafka.server.metadata.KRaft}
+- hunk: stored-configs/zk
+  releases: "<4"
+  modes: [zk]
+  after: 'scheduler.schedule("isr-expiration"'
 - hunk: move-files
   releases: ">=3.7.1"
   before: "def startup("

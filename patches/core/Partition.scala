@@ -136,6 +136,8 @@ private val observerTombstones = new ObserverTombstones
 
 def emptyIfTombstonesMissed(fetchOffset: Long, records: MemoryRecords, highWatermark: Long, ageMs: Long): Boolean = {
   val log = localLogOrException
+  def lastAppendMs = if (log.size > 0) log.activeSegment.lastModified.min(time.milliseconds()) else 0L
+  if (tracksTombstones) observerTombstones.startIfNew(log.dir, () => lastAppendMs)
   val mayHaveMissed = tracksTombstones && observerTombstones.mayHaveMissed(
     log.dir, log.config.deleteRetentionMs, fetchOffset, records, highWatermark, time.milliseconds(), ageMs)
   // A full replica catches up as in Kafka, unless it could miss a commit marker, and take a later abort marker for it.
@@ -300,6 +302,24 @@ def invalidatesCopy(): Boolean = {
 })
 // endregion
 
+// region stored-configs: an unguarded replica deletes committed records only after it has checked the stored configs
+/** The leader epoch of the last check, and whether it has found a change that is not applied yet. */
+@volatile private var configCheck: Option[(Int, java.util.concurrent.Future[java.lang.Boolean])] = None
+
+def awaitsConfigs(stored: ObserverStoredConfigs, offset: () => Long): Boolean = log.exists { log =>
+  val isUnclean = log.config.uncleanLeaderElectionEnable
+  (isUnclean || !hasObserverList) && offset().max(log.logStartOffset) < committedEnd && {
+    val last = configCheck.collect { case (epoch, isPending) if epoch == getLeaderEpoch => isPending }
+    val mustRepeat = last.exists(isPending => isPending.isDone && isPending.get)
+    if (mustRepeat) warn("This replica waits for a config change before it truncates. If that lasts, restart the broker.")
+    val isPending = last.filterNot(_ => mustRepeat).getOrElse(stored.hasPendingChange(topic, isUnclean))
+    configCheck = Some((getLeaderEpoch, isPending))
+    !isPending.isDone || isPending.get
+  }
+}
+
+// endregion
+
 // region isr-rules: ObserverIsr decides who may be in the ISR
 private val observerIsr = new ObserverIsr(localBrokerId, new IsrView)
 
@@ -336,6 +356,8 @@ private def newGuard = new ObserverTruncationGuard(localBrokerId, new GuardView,
 listeners.add(new GuardView)
 
 private def hasObserverList: Boolean = ObserverConfig.hasList
+
+private def committedEnd: Long = truncationGuard.committed
 
 def tracksTombstones: Boolean = log.exists(_.config.compact) && hasObserverList
 

@@ -31,6 +31,11 @@ partition.skipToLeadersStart(knowsRetention = !replicaMgr.isStarting)(UPSTREAM)
 partition.onAppended(log.logEndOffset, partitionData.highWatermark)
 // endregion
 
+// region stored-configs: the guard may be off only because this broker has missed a config change
+override protected def awaitsConfigs(tp: TopicPartition, offset: () => Long): Boolean = replicaMgr.awaitsConfigs(tp, offset)
+
+// endregion
+
 // region truncation-guard: a stopped replica stays in the state Truncating, where it compares epochs and never fetches
 private def guardOf(tp: TopicPartition) =
   scala.util.Try(Option(replicaMgr.getPartitionOrException(tp).truncationGuard)).getOrElse(None)

@@ -40,6 +40,27 @@ def isStarting: Boolean = !highWatermarkCheckPointThreadStarted.get
 
 // endregion
 
+// region stored-configs: with KRaft, the metadata cache has a change before the logs and the fetchers get it
+private def configsIn(store: ConfigResource => java.util.Properties, executor: java.util.concurrent.Executor) = {
+  val staticUnclean = config.dynamicConfig.staticBrokerConfigs.get("unclean.leader.election.enable").orNull
+  new ObserverStoredConfigs(config.brokerId, staticUnclean, store(_), executor)
+}
+
+@volatile private[server] var storedConfigs: Option[ObserverStoredConfigs] = metadataCache match {
+  case cache: org.apache.kafka.metadata.KRaftMetadataCache => Some(configsIn(cache.config, ObserverStoredConfigs.AT_ONCE))
+  case _ => None
+}
+
+def awaitsConfigs(tp: TopicPartition, offset: () => Long): Boolean =
+  storedConfigs.exists(stored => onlinePartition(tp).exists(_.awaitsConfigs(stored, offset)))
+
+// endregion
+
+// region stored-configs/zk: a broker hears of config changes by notifications, which can be late or expire
+zkClient.map(kafka.server.metadata.ZkConfigRepository(_))
+  .foreach(store => storedConfigs = Some(configsIn(store.config, ObserverStoredConfigs.IN_BACKGROUND)))
+// endregion
+
 // region move-files: a crash can strike after the controller has heard of a move, and before the copy is complete
 def cancelIncompleteMoves(topics: org.apache.kafka.image.TopicsImage): Unit = topics.topicsById.values.forEach { topic =>
   topic.partitions.forEach { (id, partition) =>

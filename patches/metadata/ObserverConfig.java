@@ -48,6 +48,10 @@ public final class ObserverConfig {
         return !ObserverIds.isConfigured() && !ObserverIds.problem().isEmpty();
     }
 
+    static boolean isListKey(String key) {
+        return key.equals(BROKER_IDS);
+    }
+
     /** Replaces this node's current configuration. The map must be an immutable snapshot. */
     public static synchronized void update(Map<String, String> configs) {
         if (configs.equals(current.configs)) return;

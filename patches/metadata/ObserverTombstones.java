@@ -5,6 +5,7 @@ import org.apache.kafka.common.record.internal.MemoryRecords;
 import org.apache.kafka.common.record.internal.RecordBatch;
 
 import java.io.File;
+import java.util.function.LongSupplier;
 
 /**
  * Notices that a replica may have missed tombstones of a compacted partition:
@@ -48,6 +49,11 @@ public final class ObserverTombstones {
         isCaughtUp = !mayHaveMissed && next >= highWatermark;
         if (isCaughtUp) onCaughtUp(dir, retentionMs, nowMs - ageMs);
         return mayHaveMissed;
+    }
+
+    /** A log has no time yet if its topic became compacted, or the list was stored, during the replica's absence. */
+    public synchronized void startIfNew(File dir, LongSupplier lastAppendMs) {
+        if (caughtUpMs.get(dir) == 0) caughtUpMs.set(dir, -lastAppendMs.getAsLong());
     }
 
     public static boolean hasGap(long fetchOffset, MemoryRecords records) {

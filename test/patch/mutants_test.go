@@ -97,6 +97,12 @@ var mutants = map[build][]mutant{
 			to:   "epoch",
 		},
 		{
+			hook: "stored-configs",
+			test: "StoredConfigsTest#aFetcherWaitsForTheFirstList",
+			from: "!isPending.isDone || isPending.get",
+			to:   "!isPending.isDone",
+		},
+		{
 			hook: "probe",
 			test: "TruncationTest#theLeaderIsAskedWhetherItHasAGap(java.lang.String,long,long,boolean)",
 			from: "baseOffset < until",

@@ -36,6 +36,8 @@ val savedRecords = new ObserverSavedRecords(topicPartition)
 
 private def hasObserverList: Boolean = ObserverReplicas.of(topic).isConfigured
 
+private def committedEnd: Long = localLogOrException.highWatermark
+
 /** The full replicas of a lost site return as observers. Salvage copies those again, so they must not do it too. */
 def tracksTombstones: Boolean = log.exists(_.config.compact) && isObserver(localBrokerId)
 

@@ -86,8 +86,12 @@ public final class ObserverConfig {
 
     /** Whether the cluster or any topic has an observer list. */
     public static boolean hasList() {
-        return ObserverReplicas.ofCluster().isConfigured() || current.configs.keySet().stream()
-            .anyMatch(key -> key.startsWith(PREFIX) && (key.endsWith(".broker.ids") || key.endsWith(".racks")));
+        return ObserverReplicas.ofCluster().isConfigured() ||
+            current.configs.keySet().stream().anyMatch(ObserverConfig::isListKey);
+    }
+
+    static boolean isListKey(String key) {
+        return key.startsWith(PREFIX) && (key.endsWith(".broker.ids") || key.endsWith(".racks"));
     }
 
     public static ObserverConfig current() {

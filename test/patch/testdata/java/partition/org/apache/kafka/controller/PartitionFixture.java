@@ -59,6 +59,7 @@ import org.apache.kafka.metadata.BrokerRegistration;
 import org.apache.kafka.metadata.LeaderAndIsr;
 import org.apache.kafka.metadata.LeaderRecoveryState;
 import org.apache.kafka.metadata.MetadataCache;
+import org.apache.kafka.metadata.observer.ObserverStoredConfigs;
 import org.apache.kafka.server.common.MetadataVersion;
 import org.apache.kafka.server.common.RequestLocal;
 import org.apache.kafka.server.common.StopPartition;
@@ -96,6 +97,8 @@ abstract class PartitionFixture extends AbstractPartitionTest {
     long leadersFirstOffset = 10;
     /** Whether the broker of a fetcher has yet to apply its first metadata. */
     boolean isStarting;
+    /** Null if that broker has applied all configs. */
+    ObserverStoredConfigs storedConfigs;
 
     @BeforeEach
     public void brokersAreAlive() {
@@ -256,6 +259,8 @@ abstract class PartitionFixture extends AbstractPartitionTest {
         doReturn(Option.apply(partition())).when(replicas).onlinePartition(any());
         doReturn(partition().localLogOrException()).when(replicas).localLogOrException(any());
         doReturn(isStarting).when(replicas).isStarting();
+        doAnswer(call -> storedConfigs != null && partition().awaitsConfigs(storedConfigs, call.getArgument(1)))
+            .when(replicas).awaitsConfigs(any(), any());
         RemoteLeaderEndPoint leader = mock(RemoteLeaderEndPoint.class);
         doAnswer(call -> askLeader(call.getArgument(2), call.getArgument(3))).when(leader).hasRecords(any(), anyInt(), anyLong(), anyLong());
         BrokerEndPoint endPoint = new BrokerEndPoint(102, "localhost", 9092);

@@ -134,6 +134,14 @@ public class TombstonesTest extends PartitionFixture {
         assertEquals(21, logEnd(), "the new copy is not interrupted");
     }
 
+    @ParameterizedTest
+    @CsvSource({"1000, 21", "61000, 0"})
+    public void anAbsenceThatBeganBeforeCompactionCountsFromTheLastAppend(long absenceMs, long end) throws Exception {
+        partition().localLogOrException().activeSegment().setLastModified(time().milliseconds());
+        receive(absenceMs, 20, 100);
+        assertEquals(end, logEnd());
+    }
+
     /** The new log catches up in the first of these leader epochs. The replica is in the second when it checks. */
     @ParameterizedTest
     @CsvSource({"4, 4, false", "4, 5, false", "5, 5, true"})
