@@ -167,3 +167,25 @@ func TestStatusAdvisesNoPromotionThatLeavesTheCoordinatorFailing(t *testing.T) {
 		}
 	})
 }
+
+// The coordinator rejects writes until its replicas have resumed, and thereby deleted the group's only commit.
+func TestAcceptLossRemembersALostCommitIfItIsKilledAtAnyRequest(t *testing.T) {
+	for requests, wasKilled := 0, true; wasKilled && !t.Failed(); requests++ {
+		ctltest.WithIncident(t, minimalSpecs[0], 1, ctltest.OneObserver, func(c *ctltest.Incident) {
+			c.CreateTopic(fakekafka.OffsetsTopic, 1, ctltest.OneObserver)
+			require.NoError(t, c.CommitOffset("other", "orders", 0, 1, -1))
+			end := c.LogEnd(fakekafka.OffsetsTopic, 0, 1)
+			require.NoError(t, c.CommitOffset("billing", "orders", 0, 2, -1))
+			c.Kill(2, 3)
+			c.Kill(1)
+			c.Truncate(fakekafka.OffsetsTopic, 0, 1, end)
+			c.Start(1, 2, 3)
+
+			wasKilled = killAfter(c, requests, "accept-loss")
+			runAcceptLoss(c, exit.Done, "")
+
+			require.EqualValues(t, 0, c.CommittedOffset("billing", "orders", 0), "after %d requests", requests)
+			c.Run(exit.Done, "status")
+		})
+	}
+}

@@ -482,6 +482,24 @@ func TestElectNeedsToFenceOnlyIfATransactionIsOpen(t *testing.T) {
 	}
 }
 
+// killAfter runs a command, and kills it after a number of requests. It returns false if the command ended before.
+func killAfter(c *ctltest.Incident, requests int, args ...string) bool {
+	ctx, kill := context.WithCancel(c.T.Context())
+	defer kill()
+	left := make(chan struct{}, requests)
+	c.Intercept(func(int, int32, kmsg.Request) error {
+		select {
+		case left <- struct{}{}:
+		default:
+			kill()
+		}
+		return ctx.Err()
+	})
+	defer c.Intercept(nil)
+	c.Try(ctx, args...)
+	return ctx.Err() != nil
+}
+
 func TestElectProtectsApplicationsIfItIsKilledAtAnyRequest(t *testing.T) {
 	for requests, wasKilled := 0, true; wasKilled && !t.Failed(); requests++ {
 		ctltest.WithIncident(t, minimalSpecs[1], 1, ctltest.OneObserver, func(c *ctltest.Incident) {
@@ -489,20 +507,7 @@ func TestElectProtectsApplicationsIfItIsKilledAtAnyRequest(t *testing.T) {
 			require.NoError(t, c.CommitOffset("billing", "orders", 0, 8, -1))
 			loseAnAbortMarker(c, ctltest.OneObserver)
 
-			ctx, kill := context.WithCancel(c.T.Context())
-			defer kill()
-			left := make(chan struct{}, requests)
-			c.Intercept(func(int, int32, kmsg.Request) error {
-				select {
-				case left <- struct{}{}:
-				default:
-					kill()
-				}
-				return ctx.Err()
-			})
-			c.Try(ctx, "elect", "--fenced")
-			wasKilled = ctx.Err() != nil
-			c.Intercept(nil)
+			wasKilled = killAfter(c, requests, "elect", "--fenced")
 
 			if c.Partition("orders", 0).Leader != kafka.None {
 				require.EqualValues(t, 6, c.CommittedOffset("billing", "orders", 0), "after %d requests", requests)

@@ -10,6 +10,7 @@ import (
 	"observer-patch/internal/cluster/advice"
 	"observer-patch/internal/cluster/group"
 	"observer-patch/internal/cluster/kafka"
+	"observer-patch/internal/cluster/operate"
 	"observer-patch/internal/cluster/safety"
 	"observer-patch/internal/cluster/txn"
 	"observer-patch/internal/textutil"
@@ -34,13 +35,17 @@ func (plan *Plan) previewGroups(ctx context.Context, client *kafka.Client) error
 	}
 	groups, _ := plan.repair(client, plan.s).Plan(ctx, plan.SkipGroups)
 	plan.Rewinds = group.Rewinds(groups)
+	examined := lo.KeyBy(groups, func(g group.Group) string { return g.Name })
+	plan.onlyCommits = lo.Filter(plan.lostCommits, func(key group.Key, _ int) bool {
+		g, found := examined[key.Group]
+		isRestored := func(c group.Change) bool { return c.Key == key && !c.From.Known }
+		return !found || g.Err != nil || slices.ContainsFunc(g.Changes, isRestored)
+	})
 	plan.running = group.Names(lo.Filter(groups, func(g group.Group, _ int) bool { return g.MustLeave() }))
 	return nil
 }
 
-// readLostCommits reads the coordinators' stopped replicas. A group that has lost its only commit of a partition would
-// start at auto.offset.reset. It goes to the start of the log instead, because the lost offset may have been aborted,
-// or may point into records that are lost too.
+// readLostCommits reads the coordinators' stopped replicas.
 func (plan *Plan) readLostCommits(ctx context.Context, client *kafka.Client) error {
 	lost := group.Commits{}
 	for _, r := range plan.Replicas {
@@ -52,20 +57,34 @@ func (plan *Plan) readLostCommits(ctx context.Context, client *kafka.Client) err
 			return err
 		}
 	}
-	plan.lostCommits = lo.MapValues(lost, func(_ group.Commit, key group.Key) group.Commit {
-		return group.Commit{Offset: plan.s.LeaderLog(key.PartitionID).Start.Value}
-	})
+	plan.lostCommits = slices.SortedFunc(slices.Values(lo.Union(plan.lostCommits, lo.Keys(lost))), group.Key.Compare)
 	return nil
+}
+
+// noteOnlyCommits stores what a repeated run could no longer read once the coordinators' replicas have resumed.
+func (plan *Plan) noteOnlyCommits(ctx context.Context, client *kafka.Client) error {
+	if len(plan.onlyCommits) == 0 {
+		return nil
+	}
+	return store(ctx, client, func(o *kafka.Observers) (kafka.ConfigUpdates, error) {
+		return o.NoteUpdates(operate.LostCommitsNote, plan.onlyCommits)
+	})
 }
 
 // repair moves a group back to the first deleted offset if it may have read deleted records. It has not if its commit
 // has a later leader epoch than these records.
+//
+// A group that has lost its only commit of a partition would start at auto.offset.reset. It goes to the start of the
+// log instead, because the lost offset may have been aborted, or may point into records that are lost too.
 func (plan *Plan) repair(client *kafka.Client, s *kafka.Snapshot) group.Repair {
-	ends := plan.ends()
+	ends, lost := plan.ends(), group.Commits{}
+	for _, key := range plan.lostCommits {
+		lost[key] = group.Commit{Offset: plan.s.LeaderLog(key.PartitionID).Start.Value}
+	}
 	return group.Repair{
 		Coordinators: group.NewCoordinators(client, s),
 		To:           ends.FirstLost,
-		Lost:         plan.lostCommits,
+		Lost:         lost,
 		RestoresLost: true,
 		Limit: func(key group.Key, commit group.Commit) int64 {
 			// Only the plan's snapshot has the logs.
@@ -82,8 +101,7 @@ func (plan *Plan) groupRisks() (risks []string) {
 		}
 	}
 	add("The replicas stay stopped while these groups have members, so stop their consumers: %s.", plan.running)
-	losing := lo.Uniq(lo.Map(lo.Keys(plan.lostCommits), func(key group.Key, _ int) string { return key.Group }))
-	slices.Sort(losing)
+	losing := lo.Uniq(lo.Map(plan.lostCommits, func(key group.Key, _ int) string { return key.Group }))
 	add("These groups lose their last commits, so repeat any reset from just before the loss: %s.", losing)
 	add("These groups are not rewound, and can skip new records: %s.", plan.SkipGroups)
 	return risks

@@ -61,16 +61,18 @@ type Plan struct {
 	endsTransactions bool
 	// running lists the groups whose members have to leave.
 	running []string
-	// lostCommits maps each group and partition with a lost commit to the log start offset.
-	lostCommits group.Commits
+	// lostCommits lists each group and partition with a lost commit, including those that an earlier run has noted.
+	// onlyCommits omits the ones that are known to have another commit.
+	lostCommits, onlyCommits []group.Key
 }
 
 // NewPlan plans to give up the lost records of the selected partitions. The snapshot must come from
 // [kafka.Client.Inspect]. It returns an [errkind.Refused] error if none of the stopped replicas can follow a leader, or
 // if the groups and transactions could not be repaired.
 func NewPlan(s *kafka.Snapshot, selection operate.Selector) (*Plan, error) {
-	plan := &Plan{s: s}
-	if err := cmp.Or(selection.Validate(s), operate.CheckTopics(s, nil)); err != nil {
+	noted, noteErr := operate.LoadLostCommits(s)
+	plan := &Plan{s: s, lostCommits: noted}
+	if err := cmp.Or(selection.Validate(s), operate.CheckTopics(s, nil), noteErr); err != nil {
 		return plan, err
 	}
 
@@ -110,7 +112,7 @@ const uncheckedText = "groups and transactions cannot be repaired while writes t
 // unchecked returns the partitions of the group coordinators that reject writes, and those without a leader that are
 // needed to find the hanging transactions.
 func (plan *Plan) unchecked(s *kafka.Snapshot) (ids []kafka.PartitionID) {
-	if !plan.Deletes() {
+	if !plan.repairsGroups() {
 		return nil
 	}
 	mayHangAnywhere := plan.search(nil, s).CoordinatorsLostRecords()
@@ -166,6 +168,8 @@ func (plan *Plan) add(p health.Partition, broker int32) {
 // Deletes reports whether a replica has records that its leader lacks.
 func (plan *Plan) Deletes() bool { return slices.ContainsFunc(plan.Replicas, Replica.isAhead) }
 
+func (plan *Plan) repairsGroups() bool { return plan.Deletes() || len(plan.lostCommits) > 0 }
+
 // offlineReplicas returns the brokers with an offline replica of the plan's partitions.
 func (plan *Plan) offlineReplicas() (brokers []int32) {
 	for _, id := range partitionsOf(plan.Replicas) {
@@ -181,7 +185,7 @@ func (plan *Plan) IsEmpty() bool { return len(plan.Replicas) == 0 && !IsUnfinish
 
 // IsUnfinished reports whether a run has stored decisions, and has not removed them yet.
 func IsUnfinished(s *kafka.Snapshot) bool {
-	return len(s.Observers.NoteConfigs(kafka.AcceptedNote)) > 0
+	return len(s.Observers.NoteConfigs(kafka.AcceptedNote))+len(s.Observers.NoteConfigs(operate.LostCommitsNote)) > 0
 }
 
 // ReadDetails fills in the directories, and the previews. It omits what the principal may not read, because the
@@ -194,7 +198,7 @@ func (plan *Plan) ReadDetails(ctx context.Context, client *kafka.Client) error {
 		}
 	}
 	plan.previewTransactions(ctx, client)
-	if !plan.Deletes() {
+	if !plan.repairsGroups() {
 		return nil
 	}
 

@@ -1,6 +1,7 @@
 package loss
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -53,11 +54,14 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 		return r.Topic == group.OffsetsTopic && !health.IsWritable(plan.s, r.PartitionID)
 	})
 	if len(plan.Replicas) == 0 {
-		steps.Question = "Remove the decisions of an earlier run?"
+		steps.Question = "Finish the earlier run?"
 	}
 
 	if len(coordinators) > 0 {
 		steps.Add("resume the replicas of the coordinators", func(ctx context.Context) error {
+			if err := plan.noteOnlyCommits(ctx, client); err != nil {
+				return err
+			}
 			return resume(ctx, client, coordinators)
 		})
 	}
@@ -69,9 +73,18 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 			return err
 		})
 	}
+	if plan.repairsGroups() {
+		steps.Risks = plan.groupRisks()
+		topics := lo.Uniq(lo.Map(others, func(r Replica, _ int) string { return r.Topic }))
+		topics = append(topics, group.OffsetsTopic) // for the commits of open transactions
+		steps.Needs = slices.Concat(steps.Needs, kafka.OnTopics(topics, kafka.OpRead), kafka.ToReadGroups(kafka.Wildcard))
+		steps.Add("rewind the groups", func(ctx context.Context) error {
+			return plan.rewindGroups(ctx, client, partitionsOf(coordinators), result)
+		})
+	}
 	if plan.Deletes() {
 		steps.Question = "Delete these records for good?"
-		steps.Risks = append(plan.groupRisks(), "These records were committed, and no leader has them. Copy the "+
+		steps.Risks = append(steps.Risks, "These records were committed, and no leader has them. Copy the "+
 			"directories first if you need them. Stop the consumers and the transactional producers of these topics.")
 		if offline := plan.offlineReplicas(); len(offline) > 0 {
 			steps.Risks = append(steps.Risks, fmt.Sprintf("The replicas on %s are offline. If they have these records too, "+
@@ -81,12 +94,6 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 			steps.Risks = append(steps.Risks, "The replicas of compacted topics may copy their whole logs again. They keep "+
 				"the old segments until they have, which takes disk space.")
 		}
-		topics := lo.Uniq(lo.Map(others, func(r Replica, _ int) string { return r.Topic }))
-		topics = append(topics, group.OffsetsTopic) // for the commits of open transactions
-		steps.Needs = slices.Concat(steps.Needs, kafka.OnTopics(topics, kafka.OpRead), kafka.ToReadGroups(kafka.Wildcard))
-		steps.Add("rewind the groups", func(ctx context.Context) error {
-			return plan.rewindGroups(ctx, client, partitionsOf(coordinators), result)
-		})
 	}
 	if len(others) > 0 {
 		steps.Add("resume the replicas", func(ctx context.Context) error { return resume(ctx, client, others) })
@@ -110,7 +117,10 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 		if len(result.Hanging) > 0 {
 			return nil // they make the next run search for the transactions
 		}
-		return store(ctx, client, nil)
+		return store(ctx, client, func(o *kafka.Observers) (kafka.ConfigUpdates, error) {
+			updates, err := o.NoteUpdates(operate.LostCommitsNote, nil)
+			return lo.Assign(updates, o.AcceptedUpdates(nil)), err
+		})
 	})
 	return steps
 }
@@ -123,7 +133,8 @@ func partitionsOf(replicas []Replica) []kafka.PartitionID {
 func resume(ctx context.Context, client *kafka.Client, replicas []Replica) error {
 	for batch := range slices.Chunk(replicas, approvalsAtOnce) {
 		approvals := lo.Map(batch, func(r Replica, _ int) kafka.TruncationApproval { return r.approval })
-		if err := store(ctx, client, approvals); err != nil {
+		accept := func(o *kafka.Observers) (kafka.ConfigUpdates, error) { return o.AcceptedUpdates(approvals), nil }
+		if err := store(ctx, client, accept); err != nil {
 			return err
 		}
 		if err := safety.Await(ctx, func() (string, error) { return stillStopped(ctx, client, batch) }); err != nil {
@@ -160,14 +171,16 @@ func stillStopped(ctx context.Context, client *kafka.Client, replicas []Replica)
 	return "", nil
 }
 
-// store replaces the stored decisions, and waits until the brokers report them.
-func store(ctx context.Context, client *kafka.Client, approvals []kafka.TruncationApproval) error {
+// store changes the present notes, and waits until the brokers report them.
+func store(
+	ctx context.Context, client *kafka.Client, change func(*kafka.Observers) (kafka.ConfigUpdates, error),
+) error {
 	s, err := client.Snapshot(ctx)
 	if err != nil {
 		return err
 	}
-	updates := s.Observers.AcceptedUpdates(approvals)
-	if err := s.Observers.CheckCapacity(updates); err != nil {
+	updates, err := change(&s.Observers)
+	if err := cmp.Or(err, s.Observers.CheckCapacity(updates)); err != nil {
 		return fmt.Errorf("cannot store the decision: %w; select fewer topics", err)
 	}
 	if err := client.UpdateObservers(ctx, updates); err != nil {

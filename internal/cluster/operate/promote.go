@@ -195,11 +195,12 @@ func uselessNotes(s *kafka.Snapshot) []string {
 	election, electionErr := LoadElection(s)
 	_, layoutErr := layout.Load(s)
 	_, promotionsErr := LoadPromotions(s)
+	_, commitsErr := LoadLostCommits(s)
 	candidates := []string{FailbackNote, "switchover", "report", "settled"}
 	if election == nil {
 		candidates = append(candidates, kafka.ElectedNote)
 	}
-	for _, err := range []error{electionErr, layoutErr, promotionsErr} {
+	for _, err := range []error{electionErr, layoutErr, promotionsErr, commitsErr} {
 		if damaged, ok := errors.AsType[*kafka.NoteError](err); ok {
 			candidates = append(candidates, damaged.Name)
 		}

@@ -71,7 +71,8 @@ func checkAcceptanceOpen(f *Facts) *Finding {
 		return nil
 	}
 	finding := &Finding{Summary: "accept-loss has not finished"}
-	finding.Explain("Its replicas have resumed, but transactions may still hang. Keep their producers stopped.")
+	finding.Explain("Its replicas have resumed, but groups may not be rewound, and transactions may still hang. " +
+		"Keep the applications stopped.")
 	return finding.Advise(advice.AcceptTheLoss, advice.Targets{}, advice.Forecast{Effect: advice.RemovesDecisions})
 }
 

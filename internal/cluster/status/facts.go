@@ -274,6 +274,7 @@ func (f *Facts) loadNotes() {
 	maps.Copy(errs, f.Extension.NoteErrors)
 	f.promotions, errs["the promotions of watch"] = operate.LoadPromotions(f.Snapshot)
 	f.election, errs["the changes of elect"] = operate.LoadElection(f.Snapshot)
+	_, errs["the record of accept-loss"] = operate.LoadLostCommits(f.Snapshot)
 	planner, err := layout.NewPlanner(f.Snapshot)
 	errs["the layout"] = err
 	f.noteErrors = lo.PickBy(errs, func(_ string, err error) bool { return err != nil })
