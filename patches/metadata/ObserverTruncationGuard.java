@@ -199,7 +199,8 @@ public final class ObserverTruncationGuard {
             if (hasInvalidGaps || log.isCompacted() && (mayHideFork || removesCommitted)) {
                 // Nothing proves that a leader's gap has had these records, so only an operator may delete them.
                 ObserverOldCopy.Check check = removesCommitted && !isHarmless ? ObserverOldCopy.Check.NONE : ObserverOldCopy.Check.KEYS;
-                log.empty(isHarmless ? Math.min(from, fork()) : committed, check);
+                // Only accept-loss gives up the records after the fork. An elected log may have them.
+                log.empty(isAccepted ? Math.min(from, fork()) : isHarmless ? from : committed, check);
             }
             resume();
         }

@@ -97,6 +97,24 @@ var mutants = map[build][]mutant{
 			to:   "epoch",
 		},
 		{
+			hook: "ObserverTruncationGuard",
+			test: "TruncationTest#anElectionDoesNotGiveUpTheRecordsAfterAnEarlierFork(long)",
+			from: "log.empty(isAccepted ?",
+			to:   "log.empty(isHarmless ?",
+		},
+		{
+			hook: "stored-configs",
+			test: "StoredConfigsTest#theFirstRoundWaitsAlthoughItRemovesNoCommittedRecord",
+			from: "answer.endOffset >= 0",
+			to:   "answer.endOffset < -1",
+		},
+		{
+			hook: "ObserverTombstones",
+			test: "TombstonesTest#anAbsenceThatBeganBeforeCompactionCountsFromTheLastAppend(long,long)",
+			from: "-lastAppendMs.getAsLong()",
+			to:   "0",
+		},
+		{
 			hook: "stored-configs",
 			test: "StoredConfigsTest#aFetcherWaitsForTheFirstList",
 			from: "!isPending.isDone || isPending.get",

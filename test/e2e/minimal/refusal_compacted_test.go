@@ -1,6 +1,7 @@
 package minimal
 
 import (
+	"fmt"
 	"maps"
 	"testing"
 
@@ -171,4 +172,50 @@ func (c guardedCluster) requireNoNote(prefix string) {
 	for key := range c.Defaults(c, 5) {
 		require.NotContains(c, key, prefix)
 	}
+}
+
+// TestTheWinnerLosesRecordsDuringACopy stops broker 2 and the observer under a leader that has lost all records. The
+// observer has more, and is elected. Broker 2 copies the log again, and the observer loses its records meanwhile.
+func TestTheWinnerLosesRecordsDuringACopy(t *testing.T) {
+	tier.Shard(t, "compaction")
+	inBothModes(t, func(t *testing.T, mode versions.Mode) {
+		const topic, throttled = "copied-again", "follower.replication.throttled.replicas"
+		c := newGuardedCluster(framework.StartMinimal(t, guardedSpec(mode)))
+		loseAll := func(leader int32) {
+			c.Kill(leader)
+			c.loseFrom(0, topic, leader)
+			c.Converge()
+			c.Restart(leader)
+			c.AwaitLeader(topic, leader)
+		}
+		c.Create(topic, []int32{2, 1, 4}, "cleanup.policy=compact", "min.insync.replicas=1")
+		client := c.Client(kgo.DisableIdempotentWrite())
+		for i := range 10 {
+			require.NoError(c, c.Produce(client, topic, fmt.Sprint(i), segmentFiller))
+		}
+		c.AwaitCommitted(2, topic, 10)
+		acknowledged := c.log(c, 2, topic)
+		c.Kill(2)
+		c.AwaitLeader(topic, 1)
+		c.commit(topic, 10, 14, 1, 4)
+		loseAll(1)
+		c.Restart(2)
+		c.awaitStopped(2, topic)
+		c.awaitStopped(4, topic)
+
+		c.ConfigureTopics(throttled, "0:2", topic)
+		c.SetOnBrokers("follower.replication.throttled.rate", "1000", 2)
+		c.Stop(1)
+		c.Converge()
+		c.Command(exit.Done, "elect", topic, "--fenced", "--yes")
+		c.Await("broker 2 has resumed", func(t *assert.CollectT) { require.Empty(t, c.divergence(2, topic)) })
+		loseAll(4)
+		c.ConfigureTopics(throttled, "0:9", topic)
+
+		c.Await("broker 2 reports its old copy", func(t *assert.CollectT) {
+			require.NotEmpty(t, c.ObserverState(2)["old-copy."+topic+"-0"])
+		})
+		assert.Equal(c, acknowledged, framework.ReadBatches(c, c.Glob(2, topic+"-0/observer-old-copy-*/*.log")...))
+		c.Command(exit.Failed, "status")
+	})
 }

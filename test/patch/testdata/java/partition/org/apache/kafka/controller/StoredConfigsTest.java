@@ -78,6 +78,18 @@ public class StoredConfigsTest extends PartitionFixture {
     }
 
     @Test
+    public void theFirstRoundWaitsAlthoughItRemovesNoCommittedRecord() {
+        observeTwoEpochs(Map.of());
+        follow(6, 102);
+        appendAsFollower(11, 5);
+        configure(Map.of());
+        store(DEFAULTS, "observer.broker.ids", "");
+        storedConfigs = new ObserverStoredConfigs(LEADER, null, this::read, ObserverStoredConfigs.AT_ONCE);
+        diverge(4, 10);
+        assertEquals(12, logEnd());
+    }
+
+    @Test
     public void onlyUnguardedCommittedRecordsWaitForZooKeeper() {
         Queue<Runnable> reads = new ArrayDeque<>();
         storedConfigs = new ObserverStoredConfigs(LEADER, null, this::read, reads::add);

@@ -686,6 +686,23 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(11, logEnd());
     }
 
+    /** The replica has stopped under another leader. The winner has its records, but loses them before it has sent them. */
+    @ParameterizedTest
+    @ValueSource(longs = {0, 10})
+    public void anElectionDoesNotGiveUpTheRecordsAfterAnEarlierFork(long fork) {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        copy(11, 12);
+        diverge(1, fork);
+        decide("elected", "ID/0:4:50@4");
+        follow(5, 102);
+        diverge(3, 12);
+
+        follow(6, 102);
+        receiveKeys(9, "other");
+        partition().deleteOldCopy();
+        assertTrue(oldCopyBytes() > 0 && partition().observerOldCopy().unconfirmed != null);
+    }
+
     @Test
     public void anUncommittedRecordDoesNotReleaseTheCommittedOnesBeforeIt() {
         observeTwoEpochs(Map.of());
