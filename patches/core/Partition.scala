@@ -115,7 +115,8 @@ def keepsOldCopy: Boolean = log.exists(log => ObserverOldCopy.existsIn(log.dir))
 def oldKeys: Option[String] = Option(observerOldCopy.withDeletedKeys)
 
 def deleteOldCopy(): Unit = log.foreach { log =>
-  observerOldCopy.deleteIfReplaced(log.dir, getLeaderEpoch, log.logStartOffset, log.highWatermark, observerLogStart)
+  observerOldCopy.deleteIfReplaced(
+    log.dir, getLeaderEpoch, log.logStartOffset, log.highWatermark, log.config.compact, observerLogStart)
 }
 
 // endregion

@@ -77,10 +77,11 @@ public final class ObserverOldCopy {
      * must have its keys and does.
      *
      * @param start where the new log starts
+     * @param isCompacted if the topic no longer is, a newer record does not replace an old one with the same key
      * @param deletions tells which records the leaders have deleted
      */
-    public void deleteIfReplaced(File dir, int leaderEpoch, long start, long highWatermark, ObserverLogStart deletions)
-        throws IOException {
+    public void deleteIfReplaced(File dir, int leaderEpoch, long start, long highWatermark, boolean isCompacted,
+                                 ObserverLogStart deletions) throws IOException {
         if (!mayExist) return;
         String[] names;
         synchronized (this) { // the fetcher needs this lock, so the copies are read and deleted without it
@@ -98,7 +99,8 @@ public final class ObserverOldCopy {
             File segments = new File(dir, name);
             Check check = Arrays.stream(Check.values()).filter(value -> value.label.equals(copy.group(3))).findAny().get();
             boolean hasCaughtUp = (caughtUpIn == keptIn || caughtUpIn >= 0 && check == Check.KEYS) && caughtUpAt >= oldEnd;
-            boolean isOutOfReach = check == Check.NONE || start > deletions.get(dir) && start > firstOffset(segments);
+            boolean isOutOfReach =
+                check == Check.NONE || !isCompacted || start > deletions.get(dir) && start > firstOffset(segments);
             if (oldEnd <= deletions.get(dir)) {
                 Utils.delete(segments);
             } else if (check == Check.OPERATOR) {

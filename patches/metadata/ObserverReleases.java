@@ -20,8 +20,9 @@ import java.util.regex.Pattern;
  * <li>observer.note.accepted.N lists BROKER:TOPIC_ID:PARTITION:LEADER_EPOCH. That replica may follow the leader of that
  * epoch. A leader cannot lose records within its epoch, so the entry does not cover a later loss.
  * <li>observer.note.elected.N lists TOPIC_ID/ELECTION/ELECTION..., where each {@link Election} is
- * PARTITION:LEADER_EPOCH:END@LAST_EPOCH. Until the election is known to have taken place, it has :BROKER instead of
- * the last part, and applies only while that broker leads right after LEADER_EPOCH.
+ * PARTITION:LEADER_EPOCH:END@LAST_EPOCH. @0 is omitted, and so is a PARTITION that equals the position. Until the
+ * election is known to have taken place, it ends with :BROKER, and applies only while that broker leads right after
+ * LEADER_EPOCH.
  * </ul>
  */
 final class ObserverReleases {
@@ -29,31 +30,28 @@ final class ObserverReleases {
     static final class Election {
         final long epoch;
         final long end;
-        final long lastEpoch;
+        final int lastEpoch;
         private final String winner;
 
         private Election(Matcher entry) {
             epoch = Long.parseLong(entry.group(2));
             end = Long.parseLong(entry.group(3));
-            winner = entry.group(4);
-            lastEpoch = entry.group(5) == null ? -1 : Long.parseLong(entry.group(5));
+            lastEpoch = entry.group(4) == null ? 0 : Integer.parseInt(entry.group(4));
+            winner = entry.group(5);
         }
 
-        /** Whether a leader's answer to OffsetsForLeaderEpoch describes the end of the elected log. */
+        /** Whether a leader's answer shows that it has the elected log. An epoch and an offset identify one (KIP-101). */
         boolean endsAt(int answerEpoch, long answerEnd) {
-            return answerEnd == end && answerEpoch >= lastEpoch;
+            return answerEpoch == lastEpoch && answerEnd == end;
         }
 
-        /**
-         * The winner can also lead after an old leader has returned. It then has more than it had in the plan, or leads
-         * a later epoch than the two that the new order of the replicas and the election take.
-         */
-        boolean hasTakenPlace(int leaderId, int leaderEpoch, long leaderEnd) {
-            return winner == null || winner.equals(":" + leaderId) && leaderEnd <= end && leaderEpoch <= epoch + 2;
+        /** The new order of the replicas and the election take two epochs. Later, an old leader may have returned. */
+        boolean hasTakenPlace(int leaderId, int leaderEpoch) {
+            return winner == null || winner.equals(":" + leaderId) && leaderEpoch <= epoch + 2;
         }
     }
 
-    private static final Pattern ELECTION = Pattern.compile("(\\d{1,10}):(\\d{1,10}):(\\d{1,18})(?:(:\\d+)|@(\\d{1,10}))?");
+    private static final Pattern ELECTION = Pattern.compile("(\\d{0,10}):(\\d{1,10}):(\\d{1,18})(?:@(\\d{1,9}))?(:\\d+)?");
     private static ObserverReleases current;
 
     private final ObserverConfig config = ObserverConfig.current;
@@ -73,7 +71,8 @@ final class ObserverReleases {
         for (int i = 1; i < parts.length; i++) {
             Matcher entry = ELECTION.matcher(parts[i]);
             if (!entry.matches()) continue;
-            elections.computeIfAbsent(parts[0] + ":" + entry.group(1), key -> new ArrayList<>()).add(new Election(entry));
+            String partition = entry.group(1).isEmpty() ? String.valueOf(i - 1) : entry.group(1);
+            elections.computeIfAbsent(parts[0] + ":" + partition, key -> new ArrayList<>()).add(new Election(entry));
         }
     }
 

@@ -9,11 +9,10 @@ import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.StandardOpenOption;
-import java.util.List;
+import java.util.Comparator;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 
 /**
  * Enforces one rule for the local replica of a partition: while the cluster has an observer list, it deletes no
@@ -83,8 +82,10 @@ public final class ObserverTruncationGuard {
     /** The last epoch that this log may share with the leader of the epoch askIn; see {@link #epochToCompare}. */
     private volatile int askFor;
     private volatile int askIn = NEVER;
-    /** The last leader epoch in which this replica has asked for the end of an elected log. */
+    /** The election whose log this replica has last asked about, the leader epoch then, and whether the answer is due. */
+    private volatile Election checkedElection;
     private volatile int electionCheckedIn = NEVER;
+    private volatile boolean isCheckingElection;
 
     /** The last leader epoch in which an unfinished copy has asked for the records that its gaps depend on. */
     private volatile int gapsCheckedIn = NEVER;
@@ -157,50 +158,57 @@ public final class ObserverTruncationGuard {
             return false;
         }
 
+        askIn = NEVER;
+        Election election = lastElection(leader);
+        boolean isElectedEnd = election != null && election.endsAt(answer.leaderEpoch(), answer.endOffset());
+        boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
+        if (isElectedEnd || isAccepted) givenUpIn = leaderEpoch;
+        boolean isGivenUp = givenUpIn == leaderEpoch;
+        if (isCheckingElection) { // this answer says nothing about where the two logs differ
+            isCheckingElection = false;
+            return false;
+        }
+
         long leaderEnd = answer.endOffset() >= 0 ? answer.endOffset() : Math.min(fork(), log.endOffset());
         EpochEndOffset own = log.endOfEpoch(answer.leaderEpoch());
         long from = Math.min(leaderEnd, own.endOffset() >= 0 ? own.endOffset() : log.endOffset());
-        askIn = NEVER;
+        boolean hasEarlierRound = 0 <= own.leaderEpoch() && own.leaderEpoch() < answer.leaderEpoch();
         boolean hasInvalidGaps =
             gapsCheckedIn == leaderEpoch && leaderLacksThem || from < Math.min(log.endOffset(), gaps.end(log.dir()));
 
         // Old message formats have no epochs. If such a log were kept, the leader's records would be appended to it.
         boolean isGuarded = ObserverConfig.hasList() && !log.allowsUncleanElections() && log.lastEpoch() >= 0;
         if (isStopped() || isGuarded) {
-            List<Election> elections = electionsAfterThisLog(leader, leaderEnd);
-            long electedEnd = elections.stream().filter(election -> election.endsAt(answer.leaderEpoch(), leaderEnd))
-                .mapToLong(election -> election.end).min().orElse(Long.MAX_VALUE);
-            boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
-            if (isAccepted || electedEnd != Long.MAX_VALUE) givenUpIn = leaderEpoch;
-
-            // An answer about this log's epochs cannot show an elected log that ends in a later one.
-            long electedEpoch = elections.stream().mapToLong(election -> election.lastEpoch).max().orElse(-1);
-            if (givenUpIn != leaderEpoch && from < committed && log.lastEpoch() < electedEpoch && electionCheckedIn != leaderEpoch) {
-                askFor = (int) electedEpoch;
-                askIn = electionCheckedIn = leaderEpoch;
+            boolean isUnchecked = election != null && (election != checkedElection || electionCheckedIn != leaderEpoch);
+            if (!isGivenUp && isUnchecked && (isStopped() || from < committed)) {
+                checkedElection = election;
+                electionCheckedIn = leaderEpoch;
+                isCheckingElection = true;
+                askNext(leaderEpoch, election.lastEpoch);
                 return false;
             }
 
-            // If the leader's log is not known to be the elected one, only this round is allowed.
-            boolean isHarmless = givenUpIn == leaderEpoch || !elections.isEmpty() && from >= committed;
-            Optional<Boolean> isLoss = isHarmless ? Optional.of(false) : hasLost(leader, from, leaderEnd);
+            Optional<Boolean> isLoss = isGivenUp ? Optional.of(false) : hasLost(leader, from, leaderEnd);
             if (!isLoss.isPresent()) return false;
             if (isLoss.get()) {
-                askFor = own.leaderEpoch();
-                if (0 <= askFor && askFor < answer.leaderEpoch()) askIn = leaderEpoch;
+                if (hasEarlierRound) askNext(leaderEpoch, own.leaderEpoch());
                 stop(leaderEpoch, from);
                 return false;
             }
 
             // Compaction can also hide a fork from the leader. And a cleaner, here or on the broker that this log was
             // copied from, may have removed older values in favor of the records that are given up.
-            boolean mayHideFork = fork() < from && leaderEnd < electedEnd;
+            boolean mayHideFork = fork() < from && !isElectedEnd;
             boolean removesCommitted = log.hasRecords(from, committed);
             if (hasInvalidGaps || log.isCompacted() && (mayHideFork || removesCommitted)) {
+                if (isGivenUp && hasEarlierRound) { // an empty log could no longer find the fork
+                    askNext(leaderEpoch, own.leaderEpoch());
+                    return false;
+                }
                 // Nothing proves that a leader's gap has had these records, so only an operator may delete them.
-                ObserverOldCopy.Check check = removesCommitted && !isHarmless ? ObserverOldCopy.Check.NONE : ObserverOldCopy.Check.KEYS;
+                ObserverOldCopy.Check check = removesCommitted && !isGivenUp ? ObserverOldCopy.Check.NONE : ObserverOldCopy.Check.KEYS;
                 // Only accept-loss gives up the records after the fork. An elected log may have them.
-                log.empty(isAccepted ? Math.min(from, fork()) : isHarmless ? from : committed, check);
+                log.empty(isAccepted ? Math.min(from, fork()) : isGivenUp ? from : committed, check);
             }
             resume();
         }
@@ -208,6 +216,11 @@ public final class ObserverTruncationGuard {
         if (hasInvalidGaps || log.lastEpoch() < 0 || !isGuarded) gaps.clear(log.dir());
         leaderLacksThem = false;
         return true;
+    }
+
+    private void askNext(int leaderEpoch, int epoch) {
+        askFor = epoch;
+        askIn = leaderEpoch;
     }
 
     /**
@@ -221,13 +234,12 @@ public final class ObserverTruncationGuard {
         return log.isCompacted() ? leader.hasRecords(from, leaderEnd) : Optional.of(true);
     }
 
-    /** Returns the elections that may have given up this log's last records, unless a later loss has stopped it. */
-    private List<Election> electionsAfterThisLog(Leader leader, long leaderEnd) {
+    /** Returns the last election that may have given up this log's end, or null. None covers a later loss. */
+    private Election lastElection(Leader leader) {
         return ObserverReleases.current().electionsOf(log.partition()).stream()
-            .filter(election -> log.lastEpoch() <= election.epoch)
-            .filter(election -> election.hasTakenPlace(leader.id(), leader.epoch(), leaderEnd))
+            .filter(election -> log.lastEpoch() <= election.epoch && election.hasTakenPlace(leader.id(), leader.epoch()))
             .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
-            .collect(Collectors.toList());
+            .max(Comparator.comparingLong(election -> election.epoch)).orElse(null);
     }
 
     private File file() {

@@ -1,9 +1,10 @@
 package fakekafka
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
-	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -40,8 +41,8 @@ func (c *Cluster) mayFollow(p *partition, broker int32) bool {
 	hasCommitted := func(from int64) bool {
 		return max(from, l.start) < l.committed && len(l.from(from)) > 0 && l.from(from)[0].base < l.committed
 	}
-	electedEnd := c.viewOf(broker).electedEnd(p, l, sharedEpoch, leaderEnd, fork)
-	isGivenUp := electedEnd != math.MaxInt64 || c.viewOf(broker).isAccepted(p, broker)
+	elected, wasElected := c.viewOf(broker).lastElection(p, l)
+	isGivenUp := wasElected && elected.endsAt(leader.epochEnd(elected.lastEpoch)) || c.viewOf(broker).isAccepted(p, broker)
 	hasOthers := len(leader.from(fork)) > 0 && leader.from(fork)[0].base < leaderEnd
 	isLoss := l.refusal != nil || hasCommitted(leaderEnd) || hasCommitted(fork) && (hasOthers || !p.topic.compact)
 	if isLoss && !isGivenUp {
@@ -52,7 +53,7 @@ func (c *Cluster) mayFollow(p *partition, broker int32) bool {
 		return false
 	}
 
-	mayHideFork := l.refusal != nil && l.refusal.fork < fork && leaderEnd < electedEnd
+	mayHideFork := l.refusal != nil && l.refusal.fork < fork && !(wasElected && elected.endsAt(sharedEpoch, leaderEnd))
 	if p.topic.compact && (mayHideFork || fork < l.activeSegment && hasCommitted(fork)) {
 		l.truncate(0)
 	}
@@ -75,27 +76,36 @@ func (c *Cluster) isAccepted(p *partition, broker int32) bool {
 	return slices.Contains(c.decisions("accepted"), fmt.Sprintf("%d:%s:%d:%d", broker, topicID, p.index, p.LeaderEpoch))
 }
 
-// electedEnd returns the end of an elected log for which l has to give up its last records, or math.MaxInt64.
-func (c *Cluster) electedEnd(p *partition, l *log, sharedEpoch int32, leaderEnd, fork int64) int64 {
-	lowest := int64(math.MaxInt64)
+// electedLog is an entry of the note "elected".
+type electedLog struct {
+	epoch, lastEpoch int32
+	end              int64
+}
+
+var electedEntry = regexp.MustCompile(`^(\d*):(\d+):(\d+)(?:@(\d+))?(?::(\d+))?$`)
+
+func (e electedLog) endsAt(epoch int32, end int64) bool { return epoch == e.lastEpoch && end == e.end }
+
+// lastElection returns the last election that may have given up the end of l.
+func (c *Cluster) lastElection(p *partition, l *log) (last electedLog, found bool) {
 	for _, ofTopic := range c.decisions("elected") {
-		entries, found := strings.CutPrefix(ofTopic, base64.RawURLEncoding.EncodeToString(p.topic.id[:])+"/")
-		for entry := range strings.SplitSeq(entries, "/") {
-			var index, epoch, winner int32
-			var end int64
-			entry, suffix, _ := strings.Cut(entry, "@")
-			lastEpoch, _ := strconv.Atoi(suffix)
-			fields, _ := fmt.Sscanf(entry, "%d:%d:%d:%d", &index, &epoch, &end, &winner)
-			hasTakenPlace := fields == 3 || fields == 4 && winner == p.Leader && leaderEnd <= end && p.LeaderEpoch <= epoch+2
-			if !found || !hasTakenPlace || index != p.index || l.latestEpoch() > epoch {
+		entries, isOfTopic := strings.CutPrefix(ofTopic, base64.RawURLEncoding.EncodeToString(p.topic.id[:])+"/")
+		for position, entry := range strings.Split(entries, "/") {
+			fields := electedEntry.FindStringSubmatch(entry)
+			if !isOfTopic || fields == nil || cmp.Or(fields[1], fmt.Sprint(position)) != fmt.Sprint(p.index) {
 				continue
 			}
-
-			isIntact := leaderEnd == end && int(sharedEpoch) >= lastEpoch || l.refusal != nil && fork >= l.committed
-			if isIntact && (l.refusal == nil || l.refusal.fork >= end || l.refusal.leaderEpoch <= epoch) {
-				lowest = min(lowest, end)
+			number := func(i int) int64 {
+				n, _ := strconv.ParseInt(fields[i], 10, 64) // a missing field counts as 0
+				return n
+			}
+			e := electedLog{epoch: int32(number(2)), end: number(3), lastEpoch: int32(number(4))}
+			hasTakenPlace := fields[5] == "" || fields[5] == fmt.Sprint(p.Leader) && p.LeaderEpoch <= e.epoch+2
+			hasStoppedSince := l.refusal != nil && l.refusal.fork < e.end && l.refusal.leaderEpoch > e.epoch
+			if hasTakenPlace && !hasStoppedSince && l.latestEpoch() <= e.epoch && (!found || e.epoch > last.epoch) {
+				last, found = e, true
 			}
 		}
 	}
-	return lowest
+	return last, found
 }

@@ -100,7 +100,31 @@ var mutants = map[build][]mutant{
 			hook: "ObserverTruncationGuard",
 			test: "TruncationTest#anElectionDoesNotGiveUpTheRecordsAfterAnEarlierFork(long)",
 			from: "log.empty(isAccepted ?",
-			to:   "log.empty(isHarmless ?",
+			to:   "log.empty(isGivenUp ?",
+		},
+		{
+			hook: "ObserverTruncationGuard",
+			test: "TruncationTest#anOldCopyNeedsNoRecordThatWasGivenUp(java.lang.String,java.lang.String,long)",
+			from: "if (isGivenUp && hasEarlierRound)",
+			to:   "if (isAccepted && hasEarlierRound)",
+		},
+		{
+			hook: "ObserverReleases",
+			test: "TruncationTest#anElectionGivesUpOlderRecords(boolean,java.lang.String,java.lang.String,long)",
+			from: "answerEpoch == lastEpoch",
+			to:   "answerEpoch >= lastEpoch",
+		},
+		{
+			hook: "ObserverReleases",
+			test: "TruncationTest#theReplicasOwnEndIsNotTakenForTheLeaders",
+			from: "entry.group(4) == null ? 0",
+			to:   "entry.group(4) == null ? -1",
+		},
+		{
+			hook: "ObserverOldCopy",
+			test: "TruncationTest#aNewerValueReplacesNoOldCopyOnceCompactionIsOff",
+			from: " || !isCompacted",
+			to:   "",
 		},
 		{
 			hook: "stored-configs",

@@ -12,8 +12,8 @@ import (
 	"observer-patch/internal/cluster/triage"
 )
 
-// electedEnds holds the entries that let replicas follow the elected leaders. A partition has one for each of its
-// elections, because a replica can miss several of them.
+// electedEnds holds the entries that let replicas follow the elected leaders. A partition can have several, because
+// its last election may not take place.
 type electedEnds map[partitionKey][]kafka.ElectedEnd
 
 // epochsOfAnElection counts the leader epochs that the new order of the replicas and the election can take.
@@ -34,7 +34,6 @@ func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 	for _, t := range s.Topics {
 		topics[t.EncodedID()] = t.Name
 	}
-	latest := lo.KeyBy(note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
 	stored := s.Observers.ElectedEnds()
 	for _, end := range stored {
 		id := kafka.PartitionID{Topic: topics[end.TopicID], Partition: end.Partition}
@@ -44,7 +43,7 @@ func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 				continue
 			}
 			if p.Leader == end.Winner.Value && p.LeaderEpoch <= end.Epoch+epochsOfAnElection {
-				end.Winner, end.LastEpoch = kafka.Value[int32]{}, latest[id].LastEpoch
+				end.Winner = kafka.Value[int32]{}
 			}
 		}
 		key := partitionKey{end.TopicID, end.Partition}
@@ -80,34 +79,35 @@ func (ends electedEnds) list() []kafka.ElectedEnd {
 	return slices.Concat(slices.Collect(maps.Values(ends))...)
 }
 
-// entry returns a partition's entry for an epoch, which it adds if necessary. It also returns all of its entries.
-func (ends electedEnds) entry(t *kafka.Topic, partition, epoch int32) (*kafka.ElectedEnd, []kafka.ElectedEnd) {
-	key := partitionKey{t.EncodedID(), partition}
-	i := slices.IndexFunc(ends[key], func(e kafka.ElectedEnd) bool { return e.Epoch == epoch })
-	if i < 0 {
-		i = len(ends[key])
-		added := kafka.ElectedEnd{TopicID: key.topicID, Partition: partition, EpochEnd: kafka.EpochEnd{Epoch: epoch}}
-		ends[key] = append(ends[key], added)
+// set replaces a partition's entry for an epoch.
+func (ends electedEnds) set(end kafka.ElectedEnd) {
+	key := partitionKey{end.TopicID, end.Partition}
+	ends[key] = append(slices.DeleteFunc(ends[key], func(e kafka.ElectedEnd) bool { return e.Epoch == end.Epoch }), end)
+}
+
+func newEntry(t *kafka.Topic, end operate.LogEnd) kafka.ElectedEnd {
+	return kafka.ElectedEnd{
+		TopicID: t.EncodedID(), Partition: end.Partition, LastEpoch: end.LastEpoch,
+		EpochEnd: kafka.EpochEnd{Epoch: end.Epoch, End: end.Offset},
 	}
-	return &ends[key][i], ends[key]
 }
 
 // add records a planned election. It applies only under its winner, because an old leader may return first.
-func (ends electedEnds) add(s *kafka.Snapshot, e triage.Election) {
-	winner := e.Logs[0]
-	own, all := ends.entry(s.Topic(e.Topic), e.Partition, s.Partition(e.Topic, e.Partition).LeaderEpoch)
+func (ends electedEnds) add(s *kafka.Snapshot, e triage.Election, end operate.LogEnd) {
+	entry := newEntry(s.Topic(e.Topic), end)
+	entry.Winner = kafka.Known(e.Leader)
 	// The winner may have records that an earlier election has given up. They are valid again.
-	for i := range all {
-		all[i].End = max(all[i].End, winner.EndOf(all[i].Epoch))
-	}
-	own.End, own.Winner = winner.End.Value, kafka.Known(e.Leader)
+	key := partitionKey{entry.TopicID, entry.Partition}
+	ends[key] = slices.DeleteFunc(ends[key], func(old kafka.ElectedEnd) bool {
+		return e.Logs[0].EndOf(old.Epoch) > old.End
+	})
+	ends.set(entry)
 }
 
 // confirm makes an election that has taken place apply under every leader.
 func (ends electedEnds) confirm(s *kafka.Snapshot, end operate.LogEnd) {
 	if t := s.Topic(end.Topic); t != nil {
-		own, _ := ends.entry(t, end.Partition, end.Epoch)
-		own.End, own.Winner, own.LastEpoch = max(own.End, end.Offset), kafka.Value[int32]{}, end.LastEpoch
+		ends.set(newEntry(t, end))
 	}
 }
 

@@ -41,8 +41,9 @@ func largeElection(topics int) (*kafka.Snapshot, *operate.Election, electedEnds)
 			}
 			note.Orders = append(note.Orders, operate.Order{PartitionID: id, Replicas: replicas})
 			note.Ends = append(note.Ends, end)
-			entry, _ := ends.entry(&t, partition, epoch)
-			entry.End, entry.Winner = end.Offset, kafka.Known(observer)
+			entry := newEntry(&t, end)
+			entry.Winner = kafka.Known(observer)
+			ends.set(entry)
 			log := kafka.Log{Broker: observer, End: kafka.Known(end.Offset)}
 			t.Partitions = append(t.Partitions,
 				kafka.Partition{ID: partition, Replicas: replicas, LeaderEpoch: epoch, Logs: []kafka.Log{log}})

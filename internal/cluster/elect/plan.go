@@ -212,7 +212,7 @@ func (plan *Plan) record() {
 		end.Fork = plan.fork(e, earlier[e.PartitionID])
 		note.Ends = append(note.Ends, end)
 		note.Offline = sortedUnion(note.Offline, e.Offline)
-		plan.ends.add(plan.s, e)
+		plan.ends.add(plan.s, e, plan.logEnd(e))
 	}
 	slices.SortFunc(note.Ends, operate.CompareEnds)
 

@@ -30,6 +30,7 @@ func CheckRoom(s *kafka.Snapshot) error {
 			end := kafka.EpochEnd{Epoch: p.LeaderEpoch, End: p.Log(id).End.Value}
 			ends = append(ends, kafka.ElectedEnd{
 				TopicID: topicIDs[p.Topic.Name], Partition: p.ID, EpochEnd: end, Winner: kafka.Known(id),
+				LastEpoch: p.LeaderEpoch,
 			})
 			break
 		}

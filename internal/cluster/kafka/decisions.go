@@ -21,7 +21,7 @@ const (
 	AcceptedNote = "accepted"
 )
 
-var electedEntry = regexp.MustCompile(`^(\d{1,10}):(\d{1,10}):(\d{1,18})(?::(\d{1,10})|@(\d{1,10}))?$`)
+var electedEntry = regexp.MustCompile(`^(\d{0,10}):(\d{1,10}):(\d{1,18})(?:@(\d{1,9}))?(?::(\d{1,10}))?$`)
 
 // ElectedEnd is the end of an elected log. It lets a replica whose last leader epoch is at most Epoch follow a leader
 // that has all of that log.
@@ -34,7 +34,7 @@ type ElectedEnd struct {
 	// right after Epoch.
 	Winner Value[int32]
 	// LastEpoch is the leader epoch of the elected log's last record. It distinguishes that log from a stale one of the
-	// same length. It is stored only if it is positive and Winner is unset.
+	// same length. It is stored only if it is positive.
 	LastEpoch int32
 }
 
@@ -43,8 +43,8 @@ func (o *Observers) ElectedEnds() (ends []ElectedEnd) {
 	for _, list := range o.NoteConfigs(ElectedNote) {
 		for ofTopic := range strings.SplitSeq(list, ",") {
 			topicID, entries, _ := strings.Cut(ofTopic, "/")
-			for entry := range strings.SplitSeq(entries, "/") {
-				if end, valid := parseElectedEnd(topicID, entry); valid {
+			for position, entry := range strings.Split(entries, "/") {
+				if end, valid := parseElectedEnd(topicID, position, entry); valid {
 					ends = append(ends, end)
 				}
 			}
@@ -54,16 +54,16 @@ func (o *Observers) ElectedEnds() (ends []ElectedEnd) {
 	return ends
 }
 
-func parseElectedEnd(topicID, entry string) (ElectedEnd, bool) {
+func parseElectedEnd(topicID string, position int, entry string) (ElectedEnd, bool) {
 	fields := electedEntry.FindStringSubmatch(entry)
 	if fields == nil {
 		return ElectedEnd{}, false
 	}
-	partition, partitionErr := strconv.ParseInt(fields[1], 10, 32)
+	partition, partitionErr := strconv.ParseInt(cmp.Or(fields[1], strconv.Itoa(position)), 10, 32)
 	epoch, epochErr := strconv.ParseInt(fields[2], 10, 32)
 	end, endErr := strconv.ParseInt(fields[3], 10, 64)
-	winner, winnerErr := strconv.ParseInt(fields[4], 10, 32)
-	lastEpoch, _ := strconv.ParseInt(fields[5], 10, 32)
+	lastEpoch, _ := strconv.ParseInt(fields[4], 10, 32)
+	winner, winnerErr := strconv.ParseInt(fields[5], 10, 32)
 	return ElectedEnd{
 		LastEpoch: int32(lastEpoch),
 		TopicID:   topicID,
@@ -79,22 +79,27 @@ func (e ElectedEnd) compare(other ElectedEnd) int {
 	)
 }
 
-// ElectedUpdates returns the updates that replace all stored entries with the given ones, which may be none. The
-// entries of a topic share its ID, because ZooKeeper has little room.
+// ElectedUpdates returns the updates that replace all stored entries with the given ones, which may be none. Because
+// ZooKeeper has little room, the entries of a topic share its ID, and omit a partition that equals their position.
 func (o *Observers) ElectedUpdates(ends []ElectedEnd) ConfigUpdates {
-	const perGroup = 500 // an entry takes at most 52 bytes, and a group has to fit into one value
+	const perGroup = 400 // an entry takes at most 62 bytes, and a group has to fit into one value
 
 	var groups []string
 	sorted := slices.SortedFunc(slices.Values(ends), ElectedEnd.compare)
 	for _, ofTopic := range lo.PartitionBy(sorted, func(e ElectedEnd) string { return e.TopicID }) {
 		for group := range slices.Chunk(ofTopic, perGroup) {
 			text := []byte(group[0].TopicID)
-			for _, e := range group {
-				text = fmt.Appendf(text, "/%d:%d:%d", e.Partition, e.Epoch, e.End)
+			for position, e := range group {
+				text = append(text, '/')
+				if int(e.Partition) != position {
+					text = fmt.Append(text, e.Partition)
+				}
+				text = fmt.Appendf(text, ":%d:%d", e.Epoch, e.End)
+				if e.LastEpoch > 0 {
+					text = fmt.Appendf(text, "@%d", e.LastEpoch)
+				}
 				if e.Winner.Known {
 					text = fmt.Appendf(text, ":%d", e.Winner.Value)
-				} else if e.LastEpoch > 0 {
-					text = fmt.Appendf(text, "@%d", e.LastEpoch)
 				}
 			}
 			groups = append(groups, string(text))

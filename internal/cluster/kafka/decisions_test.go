@@ -16,13 +16,15 @@ func TestElectedEndsSurviveTheirEncoding(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		var ends []kafka.ElectedEnd
 		for topic := range r.IntN(50) {
+			first := r.Int32N(2) * (math.MaxInt32 - 5000)
 			for partition := range r.Int32N(1 << r.IntN(12)) {
-				end := kafka.ElectedEnd{TopicID: fmt.Sprintf("%022d", topic), Partition: math.MaxInt32 - 5000 + partition}
+				end := kafka.ElectedEnd{TopicID: fmt.Sprintf("%022d", topic), Partition: first + partition}
 				end.EpochEnd = kafka.EpochEnd{Epoch: r.Int32(), End: r.Int64N(1e18)}
 				if r.IntN(2) == 0 {
 					end.Winner = kafka.Known(r.Int32())
-				} else {
-					end.LastEpoch = r.Int32()
+				}
+				if r.IntN(2) == 0 {
+					end.LastEpoch = r.Int32N(1e9)
 				}
 				ends = append(ends, end)
 			}

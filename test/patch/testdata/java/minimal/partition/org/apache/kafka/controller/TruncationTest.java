@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
 
 import kafka.server.InitialFetchState;
 import kafka.server.ReplicaAlterLogDirsThread;
@@ -42,6 +43,7 @@ import org.apache.kafka.server.PartitionFetchState;
 import org.apache.kafka.server.ResultWithPartitions;
 import org.apache.kafka.server.common.DirectoryEventHandler;
 import org.apache.kafka.server.network.BrokerEndPoint;
+import org.apache.kafka.storage.internals.log.LogConfig;
 
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -523,45 +525,99 @@ public class TruncationTest extends PartitionFixture {
         assertFalse(Files.exists(refusal()));
     }
 
+    /** Answers each question of the guard as a leader whose log has these pairs of EPOCH:END. */
+    private void compareWith(String epochs) {
+        var ends = new TreeMap<Integer, Long>();
+        for (String pair : epochs.split(" ")) ends.put(Integer.valueOf(pair.split(":")[0]), Long.valueOf(pair.split(":")[1]));
+        for (int round = 0; round < 6 && logEnd() > 0; round++) {
+            int lastEpoch = partition().localLogOrException().latestEpoch().get();
+            int asked = partition().truncationGuard().epochToCompare(partition().getLeaderEpoch(), lastEpoch);
+            var answer = Optional.ofNullable(ends.floorEntry(asked)).orElse(Map.entry(asked, 0L));
+            diverge(answer.getKey(), answer.getValue());
+        }
+    }
+
     @ParameterizedTest
     @CsvSource(delimiter = '|', textBlock = """
-        # stops first | elections          | the leader's answer | end of the log, or -1 if it is stopped
-        false | ID/0:3:10                  | 1 | 10 | 10
-        false | ID/0:3:10:102              | 1 | 10 | 10
-        false | ID/1:3:10/0:x/0:3:10       | 1 | 10 | 10
-        false | ID/0:3:10/0:4:20           | 1 | 10 | 10
+        # stops first | elections          | the leader's epochs | end of the log, or -1 if it is stopped
+        false | ID/0:3:10@1                | 1:10      | 10
+        false | ID/0:3:10@1:102            | 1:10      | 10
+        false | ID/1:3:10@1/0:x/0:3:10@1   | 1:10      | 10
+        false | ID/0:3:10@1/0:4:20@4       | 1:10 4:20 | 10
+        false | ID/:3:10@1/:3:5@1          | 1:10      | 10
+        false | ID/:3:5@1/:3:10@1          | 1:10      | -1
+        false | ID/0:3:0                   | 5:20      | 0
         # another broker has become the leader
-        false | ID/0:3:10:103              | 1 | 10 | -1
+        false | ID/0:3:10@1:103            | 1:10      | -1
+        false | ID/0:3:10@1/0:4:5@1:103    | 1:10      | 10
         # the winner has caught up with an old leader instead
-        false | ID/0:3:5:102               | 1 | 10 | -1
+        false | ID/0:3:5@1:102             | 1:10      | -1
         # the winner has lost records since
-        false | ID/0:3:10                  | 1 | 0  | -1
+        false | ID/0:3:10@1                | 1:5       | -1
+        false | ID/0:4:20@4                | 1:10 4:19 | -1
         # a stale leader with a longer log has replaced the winner
-        false | ID/0:3:11                  | 1 | 30 | -1
-        # or one with a log of the same length
-        false | ID/0:3:11@3                | 1 | 11 | -1
-        false | ID/0:3:11@1                | 1 | 11 | 10
+        false | ID/0:3:11@3                | 1:30      | -1
+        # or one with a log of the same length, whose last epoch is earlier or later
+        false | ID/0:3:11@3                | 1:11      | -1
+        false | ID/0:3:11@1                | 1:5 2:11  | -1
+        false | ID/0:3:11                  | 1:11      | -1
+        false | ID/0:3:11@1                | 1:11      | 10
         # the records are newer than the election
-        false | ID/0:2:10                  | 1 | 10 | -1
-        false | AAAAAAAAAAAAAAAAAAAAAA/0:3:10 | 1 | 10 | -1
-        false | ID/0:3:-1,/,ID,ID/0:3:10:  | 1 | 10 | -1
+        false | ID/0:2:10@1                | 1:10      | -1
+        false | AAAAAAAAAAAAAAAAAAAAAA/0:3:10@1 | 1:10 | -1
+        false | ID/0:3:-1,/,ID,ID/0:3:10@1: | 1:10     | -1
         # the winner had the same records, or more
-        true  | ID/0:4:11                  | 3 | 11 | 11
-        true  | ID/0:4:50                  | 3 | 20 | 11
-        true  | ID/0:4:10                  | 1 | 10 | 10
+        true  | ID/0:4:11@3                | 1:10 3:11 | 11
+        true  | ID/0:4:50@4                | 1:10 3:20 4:50 | 11
+        true  | ID/0:4:10@1                | 1:10      | 10
         # the entry has arrived after the replica had stopped because of that election
-        true  | ID/0:3:10                  | 1 | 10 | 10
+        true  | ID/0:3:10@1                | 1:10      | 10
         # the replica has stopped after the election, and compaction hides that the winner has lost records
-        true  | ID/0:3:11                  | 3 | 50 | -1
+        true  | ID/0:3:11@3                | 3:11      | -1
         """)
-    public void anElectionGivesUpOlderRecords(boolean stopsFirst, String entries, int epoch, long leaderEnd, long end) {
+    public void anElectionGivesUpOlderRecords(boolean stopsFirst, String entries, String leadersEpochs, long end) {
         observeTwoEpochs(Map.of());
         if (stopsFirst) diverge(1, 10);
         decide("elected", entries);
         follow(5, 102);
-        diverge(epoch, leaderEnd);
+        compareWith(leadersEpochs);
         assertEquals(end < 0, isStopped());
         assertEquals(end < 0 ? 11 : end, logEnd());
+    }
+
+    /** The first round removes only the uncommitted record, and leaves a log that is as long as the elected one. */
+    @Test
+    public void theReplicasOwnEndIsNotTakenForTheLeaders() {
+        observeTwoEpochs(Map.of());
+        follow(7, 102);
+        appendAsFollower(11, 5);
+        decide("elected", "ID/0:6:11");
+        compareWith("1:5 4:30");
+        assertTrue(isStopped());
+        assertEquals(11, logEnd());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"ID/0:4:20@4, 1:10 4:20, 10", "ID/0:4:20@2, 1:5 2:20, 5"})
+    public void anOldCopyNeedsNoRecordThatWasGivenUp(String entry, String leadersEpochs, long fork) {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        decide("elected", entry);
+        follow(5, 102);
+        compareWith(leadersEpochs);
+        assertEquals(1, partition().localLogOrException().dir().list((dir, name) -> name.startsWith("observer-old-copy-" + fork + "-")).length);
+    }
+
+    @Test
+    public void aNewerValueReplacesNoOldCopyOnceCompactionIsOff() throws IOException {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        receiveKeys(11, "a");
+        partition().observerOldCopy().keep(partition().localLogOrException().dir(), logEnd(), 4, ObserverOldCopy.Check.KEYS);
+        partition().truncateFullyAndStartAt(0, false, Optional.empty());
+        partition().localLogOrException().updateConfig(new LogConfig(Map.of()));
+
+        receiveKeys(30, "a");
+        partition().deleteOldCopy();
+        assertTrue(oldCopyBytes() > 0 && partition().observerOldCopy().unconfirmed != null);
     }
 
     /**
@@ -648,10 +704,11 @@ public class TruncationTest extends PartitionFixture {
         doReturn(new ResultWithPartitions<>(Optional.empty(), Set.of())).when(fetcher.leader()).buildFetch(any());
 
         diverge(1, 10);
-        for (int round = 0; round < 3; round++) {
-            fetcher.markPartitionsForTruncation(topicPartition(), Long.MAX_VALUE);
-            fetcher.doWork();
-        }
+        fetcher.markPartitionsForTruncation(topicPartition(), Long.MAX_VALUE);
+        fetcher.doWork();
+        assertEquals(11, logEnd(), "that answer does not show the fork");
+
+        diverge(1, 10);
         assertEquals(end, logEnd());
         assertEquals(end == 11, isStopped());
     }
@@ -681,7 +738,7 @@ public class TruncationTest extends PartitionFixture {
         diverge(1, 10);
         decide("elected", "ID/0:4:50@4");
         follow(5, 102);
-        diverge(3, 11);
+        compareWith("1:10 3:11 4:50");
         assertFalse(isStopped());
         assertEquals(11, logEnd());
     }
@@ -695,7 +752,8 @@ public class TruncationTest extends PartitionFixture {
         diverge(1, fork);
         decide("elected", "ID/0:4:50@4");
         follow(5, 102);
-        diverge(3, 12);
+        compareWith("1:10 3:12 4:50");
+        assertEquals(0, logEnd());
 
         follow(6, 102);
         receiveKeys(9, "other");
@@ -710,16 +768,15 @@ public class TruncationTest extends PartitionFixture {
         diverge(1, 5);
         decide("elected", "ID/0:4:11@3");
         follow(6, 102);
-        diverge(3, 50);
-        diverge(1, 10);
+        compareWith("1:10 3:50");
         assertTrue(isStopped());
-        assertEquals(11, logEnd());
+        assertEquals(12, logEnd());
     }
 
     @Test
     public void anUnconfirmedElectionDoesNotCoverALaterTermOfItsWinner() {
         observeTwoEpochs(Map.of());
-        decide("elected", "ID/0:3:10:102");
+        decide("elected", "ID/0:3:10@1:102");
         follow(6, 102);
         diverge(1, 10);
         assertEquals(11, logEnd());
@@ -743,7 +800,7 @@ public class TruncationTest extends PartitionFixture {
     @Test
     public void anElectionCoversAllRoundsOfATruncation() {
         observeTwoEpochs(Map.of());
-        decide("elected", "ID/0:3:50");
+        decide("elected", "ID/0:3:50@2");
         diverge(2, 50);
         diverge(1, 0);
         assertEquals(0, logEnd());
