@@ -42,8 +42,7 @@ private def guardOf(tp: TopicPartition) =
 
 private def leaderEpochOf(tp: TopicPartition) = fetchState(tp).fold(-1)(_.currentLeaderEpoch)
 
-override protected def mustCompareEpochs(tp: TopicPartition): Boolean =
-  guardOf(tp).exists(guard => guard.isStopped || guard.isUnfinished)
+override protected def mustCompareEpochs(tp: TopicPartition): Boolean = guardOf(tp).exists(_.mustCompareEpochs)
 
 override protected def epochToCompare(tp: TopicPartition, lastEpoch: Int): Int =
   guardOf(tp).fold(lastEpoch)(_.epochToCompare(leaderEpochOf(tp), lastEpoch))

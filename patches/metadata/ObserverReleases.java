@@ -28,30 +28,37 @@ import java.util.regex.Pattern;
 final class ObserverReleases {
     /** An election after the given leader epoch, of a log that had the given end offset and last epoch. */
     static final class Election {
-        final long epoch;
+        final int epoch;
         final long end;
-        final int lastEpoch;
+        private final int lastEpoch;
         private final String winner;
 
         private Election(Matcher entry) {
-            epoch = Long.parseLong(entry.group(2));
+            epoch = Integer.parseInt(entry.group(2));
             end = Long.parseLong(entry.group(3));
             lastEpoch = entry.group(4) == null ? 0 : Integer.parseInt(entry.group(4));
             winner = entry.group(5);
         }
 
-        /** Whether a leader's answer shows that it has the elected log. An epoch and an offset identify one (KIP-101). */
+        /**
+         * Whether a leader's answer about this election's epoch shows that it has the elected log, and no other record
+         * from before. An epoch and an offset identify a log (KIP-101). A log without such records echoes the question.
+         */
         boolean endsAt(int answerEpoch, long answerEnd) {
-            return answerEpoch == lastEpoch && answerEnd == end;
+            return answerEnd == end && (answerEpoch == lastEpoch || answerEpoch == epoch);
+        }
+
+        boolean isConfirmed() {
+            return winner == null;
         }
 
         /** The new order of the replicas and the election take two epochs. Later, an old leader may have returned. */
         boolean hasTakenPlace(int leaderId, int leaderEpoch) {
-            return winner == null || winner.equals(":" + leaderId) && leaderEpoch <= epoch + 2;
+            return isConfirmed() || winner.equals(":" + leaderId) && leaderEpoch <= epoch + 2;
         }
     }
 
-    private static final Pattern ELECTION = Pattern.compile("(\\d{0,10}):(\\d{1,10}):(\\d{1,18})(?:@(\\d{1,9}))?(:\\d+)?");
+    private static final Pattern ELECTION = Pattern.compile("(\\d{0,10}):(\\d{1,9}):(\\d{1,18})(?:@(\\d{1,9}))?(:\\d+)?");
     private static ObserverReleases current;
 
     private final ObserverConfig config = ObserverConfig.current;

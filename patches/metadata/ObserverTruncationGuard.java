@@ -117,6 +117,11 @@ public final class ObserverTruncationGuard {
         return fork != NOT_STOPPED;
     }
 
+    /** Whether the replica has to compare epochs with its leader before it fetches. */
+    public boolean mustCompareEpochs() {
+        return isStopped() || isUnfinished() || isCheckingElection;
+    }
+
     /** See {@link ObserverGaps}. Such a copy fetches from a new leader only after it has compared epochs with it. */
     public boolean isUnfinished() {
         return isLoaded && log.endOffset() < gaps.end(log.dir());
@@ -159,13 +164,10 @@ public final class ObserverTruncationGuard {
         }
 
         askIn = NEVER;
-        Election election = lastElection(leader);
-        boolean isElectedEnd = election != null && election.endsAt(answer.leaderEpoch(), answer.endOffset());
-        boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
-        if (isElectedEnd || isAccepted) givenUpIn = leaderEpoch;
-        boolean isGivenUp = givenUpIn == leaderEpoch;
         if (isCheckingElection) { // this answer says nothing about where the two logs differ
             isCheckingElection = false;
+            if (electionCheckedIn == leaderEpoch && checkedElection.endsAt(answer.leaderEpoch(), answer.endOffset()))
+                givenUpIn = leaderEpoch;
             return false;
         }
 
@@ -179,12 +181,17 @@ public final class ObserverTruncationGuard {
         // Old message formats have no epochs. If such a log were kept, the leader's records would be appended to it.
         boolean isGuarded = ObserverConfig.hasList() && !log.allowsUncleanElections() && log.lastEpoch() >= 0;
         if (isStopped() || isGuarded) {
+            boolean isAccepted = ObserverReleases.current().isAccepted(brokerId, log.partition(), leaderEpoch);
+            if (isAccepted) givenUpIn = leaderEpoch;
+            boolean isGivenUp = givenUpIn == leaderEpoch;
+
+            Election election = lastElection(leader);
             boolean isUnchecked = election != null && (election != checkedElection || electionCheckedIn != leaderEpoch);
             if (!isGivenUp && isUnchecked && (isStopped() || from < committed)) {
                 checkedElection = election;
                 electionCheckedIn = leaderEpoch;
                 isCheckingElection = true;
-                askNext(leaderEpoch, election.lastEpoch);
+                askNext(leaderEpoch, election.epoch);
                 return false;
             }
 
@@ -198,7 +205,7 @@ public final class ObserverTruncationGuard {
 
             // Compaction can also hide a fork from the leader. And a cleaner, here or on the broker that this log was
             // copied from, may have removed older values in favor of the records that are given up.
-            boolean mayHideFork = fork() < from && !isElectedEnd;
+            boolean mayHideFork = fork() < from && (election == null || !election.endsAt(answer.leaderEpoch(), leaderEnd));
             boolean removesCommitted = log.hasRecords(from, committed);
             if (hasInvalidGaps || log.isCompacted() && (mayHideFork || removesCommitted)) {
                 if (isGivenUp && hasEarlierRound) { // an empty log could no longer find the fork
@@ -207,8 +214,8 @@ public final class ObserverTruncationGuard {
                 }
                 // Nothing proves that a leader's gap has had these records, so only an operator may delete them.
                 ObserverOldCopy.Check check = removesCommitted && !isGivenUp ? ObserverOldCopy.Check.NONE : ObserverOldCopy.Check.KEYS;
-                // Only accept-loss gives up the records after the fork. An elected log may have them.
-                log.empty(isAccepted ? Math.min(from, fork()) : isGivenUp ? from : committed, check);
+                // Only accept-loss gives up the records after a compacted log's fork. An elected log may have them.
+                log.empty(isAccepted && log.isCompacted() ? Math.min(from, fork()) : isGivenUp ? from : committed, check);
             }
             resume();
         }
@@ -238,8 +245,8 @@ public final class ObserverTruncationGuard {
     private Election lastElection(Leader leader) {
         return ObserverReleases.current().electionsOf(log.partition()).stream()
             .filter(election -> log.lastEpoch() <= election.epoch && election.hasTakenPlace(leader.id(), leader.epoch()))
-            .filter(election -> fork >= election.end || stoppedIn <= election.epoch)
-            .max(Comparator.comparingLong(election -> election.epoch)).orElse(null);
+            .filter(election -> !isStopped() || stoppedIn <= election.epoch || election.isConfirmed() && fork >= election.end)
+            .max(Comparator.comparingInt(election -> election.epoch)).orElse(null);
     }
 
     private File file() {

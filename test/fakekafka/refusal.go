@@ -42,7 +42,7 @@ func (c *Cluster) mayFollow(p *partition, broker int32) bool {
 		return max(from, l.start) < l.committed && len(l.from(from)) > 0 && l.from(from)[0].base < l.committed
 	}
 	elected, wasElected := c.viewOf(broker).lastElection(p, l)
-	isGivenUp := wasElected && elected.endsAt(leader.epochEnd(elected.lastEpoch)) || c.viewOf(broker).isAccepted(p, broker)
+	isGivenUp := wasElected && elected.endsAt(leader.epochEnd(elected.epoch)) || c.viewOf(broker).isAccepted(p, broker)
 	hasOthers := len(leader.from(fork)) > 0 && leader.from(fork)[0].base < leaderEnd
 	isLoss := l.refusal != nil || hasCommitted(leaderEnd) || hasCommitted(fork) && (hasOthers || !p.topic.compact)
 	if isLoss && !isGivenUp {
@@ -84,7 +84,9 @@ type electedLog struct {
 
 var electedEntry = regexp.MustCompile(`^(\d*):(\d+):(\d+)(?:@(\d+))?(?::(\d+))?$`)
 
-func (e electedLog) endsAt(epoch int32, end int64) bool { return epoch == e.lastEpoch && end == e.end }
+func (e electedLog) endsAt(epoch int32, end int64) bool {
+	return end == e.end && (epoch == e.lastEpoch || epoch == e.epoch)
+}
 
 // lastElection returns the last election that may have given up the end of l.
 func (c *Cluster) lastElection(p *partition, l *log) (last electedLog, found bool) {
@@ -101,7 +103,7 @@ func (c *Cluster) lastElection(p *partition, l *log) (last electedLog, found boo
 			}
 			e := electedLog{epoch: int32(number(2)), end: number(3), lastEpoch: int32(number(4))}
 			hasTakenPlace := fields[5] == "" || fields[5] == fmt.Sprint(p.Leader) && p.LeaderEpoch <= e.epoch+2
-			hasStoppedSince := l.refusal != nil && l.refusal.fork < e.end && l.refusal.leaderEpoch > e.epoch
+			hasStoppedSince := l.refusal != nil && l.refusal.leaderEpoch > e.epoch && (fields[5] != "" || l.refusal.fork < e.end)
 			if hasTakenPlace && !hasStoppedSince && l.latestEpoch() <= e.epoch && (!found || e.epoch > last.epoch) {
 				last, found = e, true
 			}

@@ -99,8 +99,8 @@ var mutants = map[build][]mutant{
 		{
 			hook: "ObserverTruncationGuard",
 			test: "TruncationTest#anElectionDoesNotGiveUpTheRecordsAfterAnEarlierFork(long)",
-			from: "log.empty(isAccepted ?",
-			to:   "log.empty(isGivenUp ?",
+			from: "log.empty(isAccepted &&",
+			to:   "log.empty(isGivenUp &&",
 		},
 		{
 			hook: "ObserverTruncationGuard",
@@ -115,10 +115,10 @@ var mutants = map[build][]mutant{
 			to:   "answerEpoch >= lastEpoch",
 		},
 		{
-			hook: "ObserverReleases",
-			test: "TruncationTest#theReplicasOwnEndIsNotTakenForTheLeaders",
-			from: "entry.group(4) == null ? 0",
-			to:   "entry.group(4) == null ? -1",
+			hook: "ObserverTruncationGuard",
+			test: "TruncationTest#anElectionGivesUpOlderRecords(boolean,java.lang.String,java.lang.String,long)",
+			from: "askNext(leaderEpoch, election.epoch)",
+			to:   "askNext(leaderEpoch, 1)",
 		},
 		{
 			hook: "ObserverOldCopy",

@@ -21,7 +21,7 @@ const (
 	AcceptedNote = "accepted"
 )
 
-var electedEntry = regexp.MustCompile(`^(\d{0,10}):(\d{1,10}):(\d{1,18})(?:@(\d{1,9}))?(?::(\d{1,10}))?$`)
+var electedEntry = regexp.MustCompile(`^(\d{0,10}):(\d{1,9}):(\d{1,18})(?:@(\d{1,9}))?(?::(\d{1,10}))?$`)
 
 // ElectedEnd is the end of an elected log. It lets a replica whose last leader epoch is at most Epoch follow a leader
 // that has all of that log.

@@ -19,7 +19,7 @@ func TestElectedEndsSurviveTheirEncoding(t *testing.T) {
 			first := r.Int32N(2) * (math.MaxInt32 - 5000)
 			for partition := range r.Int32N(1 << r.IntN(12)) {
 				end := kafka.ElectedEnd{TopicID: fmt.Sprintf("%022d", topic), Partition: first + partition}
-				end.EpochEnd = kafka.EpochEnd{Epoch: r.Int32(), End: r.Int64N(1e18)}
+				end.EpochEnd = kafka.EpochEnd{Epoch: r.Int32N(1e9), End: r.Int64N(1e18)}
 				if r.IntN(2) == 0 {
 					end.Winner = kafka.Known(r.Int32())
 				}

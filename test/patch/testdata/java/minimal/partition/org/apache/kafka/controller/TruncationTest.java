@@ -529,7 +529,7 @@ public class TruncationTest extends PartitionFixture {
     private void compareWith(String epochs) {
         var ends = new TreeMap<Integer, Long>();
         for (String pair : epochs.split(" ")) ends.put(Integer.valueOf(pair.split(":")[0]), Long.valueOf(pair.split(":")[1]));
-        for (int round = 0; round < 6 && logEnd() > 0; round++) {
+        for (int round = 0; round < 8 && logEnd() > 0; round++) {
             int lastEpoch = partition().localLogOrException().latestEpoch().get();
             int asked = partition().truncationGuard().epochToCompare(partition().getLeaderEpoch(), lastEpoch);
             var answer = Optional.ofNullable(ends.floorEntry(asked)).orElse(Map.entry(asked, 0L));
@@ -552,6 +552,11 @@ public class TruncationTest extends PartitionFixture {
         false | ID/0:3:10@1/0:4:5@1:103    | 1:10      | 10
         # the winner has caught up with an old leader instead
         false | ID/0:3:5@1:102             | 1:10      | -1
+        false | ID/0:3:5@1:102             | 1:5 2:10  | -1
+        # Kafka's own election has brought back a longer log, which has lost records since
+        false | ID/0:3:5@1                 | 1:5 2:10  | -1
+        # the replica has stopped under an old leader, which has returned instead
+        true  | ID/0:3:10@1:102            | 1:10      | -1
         # the winner has lost records since
         false | ID/0:3:10@1                | 1:5       | -1
         false | ID/0:4:20@4                | 1:10 4:19 | -1
@@ -699,11 +704,12 @@ public class TruncationTest extends PartitionFixture {
         ReplicaFetcherThread fetcher = fetcher();
         doAnswer(call -> {
             int epoch = call.<Map<?, OffsetForLeaderPartition>>getArgument(0).get(topicPartition()).leaderEpoch();
-            return Map.of(topicPartition(), new EpochEndOffset().setLeaderEpoch(epoch == 4 ? 4 : 1).setEndOffset(epoch == 4 ? endOf4 : 10));
+            return Map.of(topicPartition(), new EpochEndOffset().setLeaderEpoch(epoch > 3 ? 4 : 1).setEndOffset(epoch > 3 ? endOf4 : 10));
         }).when(fetcher.leader()).fetchEpochEndOffsets(any());
         doReturn(new ResultWithPartitions<>(Optional.empty(), Set.of())).when(fetcher.leader()).buildFetch(any());
 
         diverge(1, 10);
+        assertTrue(fetcher().fetchState(topicPartition()).get().isTruncating(), "a fetch would ask about another epoch");
         fetcher.markPartitionsForTruncation(topicPartition(), Long.MAX_VALUE);
         fetcher.doWork();
         assertEquals(11, logEnd(), "that answer does not show the fork");
@@ -778,7 +784,7 @@ public class TruncationTest extends PartitionFixture {
         observeTwoEpochs(Map.of());
         decide("elected", "ID/0:3:10@1:102");
         follow(6, 102);
-        diverge(1, 10);
+        compareWith("1:10");
         assertEquals(11, logEnd());
     }
 
@@ -801,8 +807,7 @@ public class TruncationTest extends PartitionFixture {
     public void anElectionCoversAllRoundsOfATruncation() {
         observeTwoEpochs(Map.of());
         decide("elected", "ID/0:3:50@2");
-        diverge(2, 50);
-        diverge(1, 0);
+        compareWith("1:0 2:50");
         assertEquals(0, logEnd());
     }
 
