@@ -51,6 +51,8 @@ final class ObserverKeys {
         try (Reader old = new Reader(before, from, until); Reader present = new Reader(now, from, highWatermark)) {
             for (long offset = old.nextOffset(); offset < until; offset = old.nextOffset()) {
                 present.readBelow(Math.min(offset, highWatermark), found);
+                // Only a leader that has lost a record gives its offset to another one, whatever the keys are.
+                if (present.epochAt(offset) > old.epochAt(offset)) return true;
                 old.readBelow(offset + 1, lacking::put);
                 if (lacking.size() + old.aborts.size() > MAX_KEYS) return true;
             }
@@ -101,6 +103,7 @@ final class ObserverKeys {
         private FileRecords segment;
         private Iterator<? extends RecordBatch> batches = Collections.emptyIterator();
         private RecordBatch next;
+        private int lastEpoch = RecordBatch.NO_PARTITION_LEADER_EPOCH;
         private final Map<Long, Map<Long, Version>> transactions = new HashMap<>();
         /** The offset and the producer of each abort marker in the range. */
         final Set<List<Long>> aborts = new HashSet<>();
@@ -135,11 +138,17 @@ final class ObserverKeys {
             return next.lastOffset();
         }
 
+        /** Returns the leader epoch at an offset, or at the last record before it. Call after reading below it. */
+        int epochAt(long offset) throws IOException {
+            return nextOffset() < Long.MAX_VALUE && next.baseOffset() <= offset ? next.partitionLeaderEpoch() : lastEpoch;
+        }
+
         /** The visitor gets a hash of each key. */
         void readBelow(long offset, BiConsumer<Long, Version> visitor) throws IOException {
             BiConsumer<Long, Version> commit =
                 visitor.andThen((key, version) -> transactions.values().forEach(keys -> remove(keys, key, version)));
             for (; nextOffset() < offset; next = null) {
+                lastEpoch = next.partitionLeaderEpoch();
                 for (Record record : next) {
                     boolean isInRange = from <= record.offset() && record.offset() < until;
                     if (next.isControlBatch()) {

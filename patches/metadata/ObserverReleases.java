@@ -42,10 +42,12 @@ final class ObserverReleases {
 
         /**
          * Whether a leader's answer about this election's epoch shows that it has the elected log, and no other record
-         * from before. An epoch and an offset identify a log (KIP-101). A log without such records echoes the question.
+         * from before. An epoch and an offset identify a log (KIP-101). A log without such records echoes the question, with
+         * its own start. Retention can have moved that beyond the elected log.
          */
         boolean endsAt(int answerEpoch, long answerEnd) {
-            return answerEnd == end && (answerEpoch == lastEpoch || answerEpoch == epoch);
+            boolean isEcho = answerEpoch == epoch;
+            return answerEnd == end ? answerEpoch == lastEpoch || isEcho : answerEnd > end && isEcho && isConfirmed();
         }
 
         boolean isConfirmed() {

@@ -80,12 +80,14 @@ func (c *Cluster) isAccepted(p *partition, broker int32) bool {
 type electedLog struct {
 	epoch, lastEpoch int32
 	end              int64
+	isConfirmed      bool
 }
 
 var electedEntry = regexp.MustCompile(`^(\d*):(\d+):(\d+)(?:@(\d+))?(?::(\d+))?$`)
 
 func (e electedLog) endsAt(epoch int32, end int64) bool {
-	return end == e.end && (epoch == e.lastEpoch || epoch == e.epoch)
+	hasExpired := end > e.end && epoch == e.epoch && e.isConfirmed
+	return hasExpired || end == e.end && (epoch == e.lastEpoch || epoch == e.epoch)
 }
 
 // lastElection returns the last election that may have given up the end of l.
@@ -101,9 +103,9 @@ func (c *Cluster) lastElection(p *partition, l *log) (last electedLog, found boo
 				n, _ := strconv.ParseInt(fields[i], 10, 64) // a missing field counts as 0
 				return n
 			}
-			e := electedLog{epoch: int32(number(2)), end: number(3), lastEpoch: int32(number(4))}
-			hasTakenPlace := fields[5] == "" || fields[5] == fmt.Sprint(p.Leader) && p.LeaderEpoch <= e.epoch+2
-			hasStoppedSince := l.refusal != nil && l.refusal.leaderEpoch > e.epoch && (fields[5] != "" || l.refusal.fork < e.end)
+			e := electedLog{epoch: int32(number(2)), end: number(3), lastEpoch: int32(number(4)), isConfirmed: fields[5] == ""}
+			hasTakenPlace := e.isConfirmed || fields[5] == fmt.Sprint(p.Leader) && p.LeaderEpoch <= e.epoch+2
+			hasStoppedSince := l.refusal != nil && l.refusal.leaderEpoch > e.epoch && (!e.isConfirmed || l.refusal.fork < e.end)
 			if hasTakenPlace && !hasStoppedSince && l.latestEpoch() <= e.epoch && (!found || e.epoch > last.epoch) {
 				last, found = e, true
 			}

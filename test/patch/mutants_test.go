@@ -121,6 +121,13 @@ var mutants = map[build][]mutant{
 			to:   "askNext(leaderEpoch, 1)",
 		},
 		{
+			hook: "ObserverKeys",
+			test: "TruncationTest#theOldCopyStaysIfALaterLeaderHasReusedItsOffsets" +
+				"(java.lang.String,long,java.lang.String,boolean)",
+			from: "present.epochAt(offset) > old.epochAt(offset)",
+			to:   "present.epochAt(offset) < -1",
+		},
+		{
 			hook: "ObserverOldCopy",
 			test: "TruncationTest#aNewerValueReplacesNoOldCopyOnceCompactionIsOff",
 			from: " || !isCompacted",

@@ -5,9 +5,11 @@ import (
 	"os"
 	"testing"
 
+	"github.com/samber/lo"
 	"github.com/stretchr/testify/require"
 
 	"observer-patch/internal/cli/exit"
+	"observer-patch/internal/cluster/kafka"
 	"observer-patch/internal/cluster/status"
 	"observer-patch/test/framework/ctltest"
 )
@@ -88,4 +90,27 @@ func TestAnElectionOfTheFirstFormatCanBeFinished(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The second winner's log is shorter than the first one's, but has other records.
+func TestAnElectionReplacesOneThatHasGivenUpItsRecords(t *testing.T) {
+	onMinimalClusters(t, ctltest.OneObserver, func(c *ctltest.Incident) {
+		c.SetTopicConfig("orders", kafka.MinISRKey, "1")
+		c.Stop(4, 3, 2)
+		c.Kill(1)
+		c.Truncate("orders", 0, 1, 2)
+		c.Start(1)
+		c.Write("orders", 1)
+		c.Kill(1)
+		c.Start(4)
+		runElect(c, exit.Done, "--fenced")
+		c.Kill(4)
+		c.Start(1)
+		runElect(c, exit.Done, "--fenced")
+
+		stored := kafka.ParseObservers(c.Defaults(), false)
+		ends := lo.Filter(stored.ElectedEnds(), func(e kafka.ElectedEnd, _ int) bool { return e.Partition == 0 })
+		require.Len(c.T, ends, 1)
+		require.EqualValues(c.T, 3, ends[0].End)
+	})
 }

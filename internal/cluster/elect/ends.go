@@ -99,7 +99,9 @@ func (ends electedEnds) add(s *kafka.Snapshot, e triage.Election, end operate.Lo
 	// The winner may have records that an earlier election has given up. They are valid again.
 	key := partitionKey{entry.TopicID, entry.Partition}
 	ends[key] = slices.DeleteFunc(ends[key], func(old kafka.ElectedEnd) bool {
-		return e.Logs[0].EndOf(old.Epoch) > old.End
+		winner := e.Logs[0]
+		start, end := winner.Start.Value, winner.EndOf(old.Epoch)
+		return end > old.End || end > start && !winner.Holds(start, end, old.LastEpoch)
 	})
 	ends.set(entry)
 }

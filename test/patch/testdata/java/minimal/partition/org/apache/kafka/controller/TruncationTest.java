@@ -612,6 +612,31 @@ public class TruncationTest extends PartitionFixture {
         assertEquals(1, partition().localLogOrException().dir().list((dir, name) -> name.startsWith("observer-old-copy-" + fork + "-")).length);
     }
 
+    @ParameterizedTest
+    @CsvSource({"a b, 11, a b, true", "-a -b, 12, c, true", "a b, 13, a b, false"})
+    public void theOldCopyStaysIfALaterLeaderHasReusedItsOffsets(String before, long offset, String now, boolean stays)
+        throws IOException {
+        observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        receiveKeys(11, before);
+        follow(6, 102);
+        partition().observerOldCopy().keep(partition().localLogOrException().dir(), logEnd(), 6, ObserverOldCopy.Check.KEYS);
+        partition().truncateFullyAndStartAt(0, false, Optional.empty());
+
+        receiveKeys(offset, now);
+        partition().deleteOldCopy();
+        assertEquals(stays, oldCopyBytes() > 0);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"ID/0:4:5@1, 7, 7", "ID/0:4:5@1, 4, 11", "ID/0:4:5@1:102, 7, 11"})
+    public void theElectedLogMayHaveExpired(String entry, long leadersStart, long end) {
+        observeTwoEpochs(Map.of());
+        decide("elected", entry);
+        follow(5, 102);
+        for (int asked : new int[] {3, 4, 3}) diverge(asked, leadersStart);
+        assertEquals(end, logEnd());
+    }
+
     @Test
     public void aNewerValueReplacesNoOldCopyOnceCompactionIsOff() throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
@@ -665,9 +690,9 @@ public class TruncationTest extends PartitionFixture {
         """)
     public void theOldCopyStaysIfTheNewLogLacksAKey(String before, long offset, String now, boolean stays) throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
+        follow(6, 102);
         receiveKeys(11, before);
         var lastSegment = partition().localLogOrException().activeSegment().log().file().toPath().getFileName();
-        follow(6, 102);
         partition().observerOldCopy().keep(partition().localLogOrException().dir(), logEnd(), 6, ObserverOldCopy.Check.KEYS);
         partition().truncateFullyAndStartAt(0, false, Optional.empty());
         var oldCopy = partition().localLogOrException().dir().listFiles(File::isDirectory)[0].toPath();
