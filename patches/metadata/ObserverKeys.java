@@ -51,8 +51,9 @@ final class ObserverKeys {
         try (Reader old = new Reader(before, from, until); Reader present = new Reader(now, from, highWatermark)) {
             for (long offset = old.nextOffset(); offset < until; offset = old.nextOffset()) {
                 present.readBelow(Math.min(offset, highWatermark), found);
-                // Only a leader that has lost a record gives its offset to another one, whatever the keys are.
-                if (present.epochAt(offset) > old.epochAt(offset)) return true;
+                // The cleaner keeps the start of each epoch, so another epoch means another history, whatever the keys are.
+                int epoch = present.epochAt(offset);
+                if (epoch >= 0 && offset >= from && epoch != old.epochAt(offset)) return true;
                 old.readBelow(offset + 1, lacking::put);
                 if (lacking.size() + old.aborts.size() > MAX_KEYS) return true;
             }
@@ -138,7 +139,7 @@ final class ObserverKeys {
             return next.lastOffset();
         }
 
-        /** Returns the leader epoch at an offset, or at the last record before it. Call after reading below it. */
+        /** Returns the leader epoch at an offset, or of the last batch before it, or -1. Call after reading below it. */
         int epochAt(long offset) throws IOException {
             return nextOffset() < Long.MAX_VALUE && next.baseOffset() <= offset ? next.partitionLeaderEpoch() : lastEpoch;
         }

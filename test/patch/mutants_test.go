@@ -122,10 +122,10 @@ var mutants = map[build][]mutant{
 		},
 		{
 			hook: "ObserverKeys",
-			test: "TruncationTest#theOldCopyStaysIfALaterLeaderHasReusedItsOffsets" +
-				"(java.lang.String,long,java.lang.String,boolean)",
-			from: "present.epochAt(offset) > old.epochAt(offset)",
-			to:   "present.epochAt(offset) < -1",
+			test: "TruncationTest#theOldCopyStaysIfItsOffsetsHaveAnotherEpoch" +
+				"(java.lang.String,int,long,java.lang.String,boolean)",
+			from: "epoch != old.epochAt(offset)",
+			to:   "epoch > old.epochAt(offset)",
 		},
 		{
 			hook: "ObserverOldCopy",

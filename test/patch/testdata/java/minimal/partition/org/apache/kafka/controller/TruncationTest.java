@@ -613,8 +613,8 @@ public class TruncationTest extends PartitionFixture {
     }
 
     @ParameterizedTest
-    @CsvSource({"a b, 11, a b, true", "-a -b, 12, c, true", "a b, 13, a b, false"})
-    public void theOldCopyStaysIfALaterLeaderHasReusedItsOffsets(String before, long offset, String now, boolean stays)
+    @CsvSource({"a b, 6, 11, a b, true", "-a -b, 6, 12, c, true", "-a -b, 3, 11, c d, true", "a b, 6, 13, a b, false"})
+    public void theOldCopyStaysIfItsOffsetsHaveAnotherEpoch(String before, int epoch, long offset, String now, boolean stays)
         throws IOException {
         observeTwoEpochs(Map.of("cleanup.policy", "compact"));
         receiveKeys(11, before);
@@ -622,7 +622,7 @@ public class TruncationTest extends PartitionFixture {
         partition().observerOldCopy().keep(partition().localLogOrException().dir(), logEnd(), 6, ObserverOldCopy.Check.KEYS);
         partition().truncateFullyAndStartAt(0, false, Optional.empty());
 
-        receiveKeys(offset, now);
+        receiveKeys(epoch, offset, now);
         partition().deleteOldCopy();
         assertEquals(stays, oldCopyBytes() > 0);
     }
@@ -745,7 +745,10 @@ public class TruncationTest extends PartitionFixture {
     }
 
     private void receiveKeys(long offset, String keys) {
-        int epoch = partition().getLeaderEpoch();
+        receiveKeys(partition().getLeaderEpoch(), offset, keys);
+    }
+
+    private void receiveKeys(int epoch, long offset, String keys) {
         for (String key : keys.split(" ")) {
             var record = new SimpleRecord(key.replaceAll("\\W", "").getBytes(), key.startsWith("-") ? null : new byte[1]);
             var marker = new EndTransactionMarker(key.endsWith("?") ? ControlRecordType.ABORT : ControlRecordType.COMMIT, 0);
