@@ -84,7 +84,7 @@ func (plan *Plan) Steps(client *kafka.Client, result *Result) *operate.Plan {
 	}
 	if plan.Deletes() {
 		steps.Question = "Delete these records for good?"
-		steps.Risks = append(steps.Risks, "These records were committed, and no leader has them. Copy the "+
+		steps.Risks = append(steps.Risks, "These records were committed, and a leader has lost them. Copy the "+
 			"directories first if you need them. Stop the consumers and the transactional producers of these topics.")
 		if offline := plan.offlineReplicas(); len(offline) > 0 {
 			steps.Risks = append(steps.Risks, fmt.Sprintf("The replicas on %s are offline. If they have these records too, "+
