@@ -303,13 +303,14 @@ def invalidatesCopy(): Boolean = {
 })
 // endregion
 
-// region stored-configs: an unguarded replica deletes committed records only after it has checked the stored configs
+// region stored-configs: a replica checks that the configs which let it delete committed records are still stored
 /** The leader epoch of the last check, and whether it has found a change that is not applied yet. */
 @volatile private var configCheck: Option[(Int, java.util.concurrent.Future[java.lang.Boolean])] = None
 
 def awaitsConfigs(stored: ObserverStoredConfigs, offset: () => Long): Boolean = log.exists { log =>
   val isUnclean = log.config.uncleanLeaderElectionEnable
-  (isUnclean || !hasObserverList) && offset().max(log.logStartOffset) < committedEnd && {
+  val mayDelete = isUnclean || !hasObserverList || ObserverStoredConfigs.hasElections
+  mayDelete && offset().max(log.logStartOffset) < committedEnd && {
     val last = configCheck.collect { case (epoch, isPending) if epoch == getLeaderEpoch => isPending }
     val mustRepeat = last.exists(isPending => isPending.isDone && isPending.get)
     if (mustRepeat) warn("This replica waits for a config change before it truncates. If that lasts, restart the broker.")

@@ -5,6 +5,7 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.config.TopicConfig;
 import org.apache.kafka.common.utils.ThreadUtils;
 
+import java.util.Map;
 import java.util.Objects;
 import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
@@ -13,6 +14,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -20,7 +22,7 @@ import java.util.stream.Stream;
  *
  * <ol>
  * <li>The broker is frozen or cut off.
- * <li>An operator stores the first observer list, or turns unclean elections off.
+ * <li>An operator stores the first observer list, turns unclean elections off, or replaces an election.
  * <li>A leader loses records.
  * <li>The broker returns. Kafka makes it follow that leader before it applies the config changes.
  * </ol>
@@ -37,6 +39,8 @@ public final class ObserverStoredConfigs {
     private final String staticUnclean;
     private final Function<ConfigResource, Properties> store;
     private final Executor executor;
+    /** A read of the cluster defaults that has not begun, or null. They can be large, so partitions share it. */
+    private CompletableFuture<Properties> nextRead;
 
     /** @param staticUnclean the value of unclean.leader.election.enable in the broker's file, or null */
     public ObserverStoredConfigs(int brokerId, String staticUnclean, Function<ConfigResource, Properties> store,
@@ -47,18 +51,40 @@ public final class ObserverStoredConfigs {
         this.executor = executor;
     }
 
+    /** Whether this node has applied an election that gives records up. */
+    public static boolean hasElections() {
+        return !electionsIn(ObserverConfig.current.configs).isEmpty();
+    }
+
+    private static Map<?, ?> electionsIn(Map<?, ?> defaults) {
+        return defaults.entrySet().stream().filter(entry -> entry.getKey().toString().startsWith("observer.note.elected."))
+            .collect(Collectors.toMap(Map.Entry::getKey, Map.Entry::getValue));
+    }
+
     /** Whether a change that the broker has not applied could guard the topic. An error counts as yes. */
     public CompletableFuture<Boolean> hasPendingChange(String topic, boolean allowsUncleanElections) {
         ObserverConfig applied = ObserverConfig.current;
-        return CompletableFuture.supplyAsync(() -> {
-            Properties defaults = store.apply(new ConfigResource(ConfigResource.Type.BROKER, ""));
+        return readDefaults().thenApplyAsync(defaults -> {
             boolean lacksList = defaults.stringPropertyNames().stream()
                 .anyMatch(key -> ObserverConfig.isListKey(key) && !applied.configs.containsKey(key));
-            return lacksList || allowsUncleanElections && ObserverConfig.hasList() && !storesUncleanElections(topic, defaults);
+            return lacksList || !electionsIn(defaults).equals(electionsIn(applied.configs)) ||
+                allowsUncleanElections && ObserverConfig.hasList() && !storesUncleanElections(topic, defaults);
         }, executor).exceptionally(error -> {
             ObserverIds.LOG.warn("Cannot read the configs of {}, and will try again: {}", topic, error.toString());
             return true;
         });
+    }
+
+    private synchronized CompletableFuture<Properties> readDefaults() {
+        if (nextRead != null) return nextRead;
+        CompletableFuture<Properties> read = CompletableFuture.supplyAsync(() -> {
+            synchronized (this) {
+                nextRead = null;
+            }
+            return store.apply(new ConfigResource(ConfigResource.Type.BROKER, ""));
+        }, executor);
+        if (!read.isDone()) nextRead = read;
+        return read;
     }
 
     private boolean storesUncleanElections(String topic, Properties defaults) {

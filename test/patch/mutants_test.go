@@ -121,6 +121,12 @@ var mutants = map[build][]mutant{
 			to:   "askNext(leaderEpoch, 1)",
 		},
 		{
+			hook: "stored-configs",
+			test: "StoredConfigsTest#anElectionWasReplacedOrRemoved(java.lang.String,boolean)",
+			from: " || ObserverStoredConfigs.hasElections",
+			to:   "",
+		},
+		{
 			hook: "ObserverKeys",
 			test: "TruncationTest#theOldCopyStaysIfItsOffsetsHaveAnotherEpoch" +
 				"(java.lang.String,int,long,java.lang.String,boolean)",

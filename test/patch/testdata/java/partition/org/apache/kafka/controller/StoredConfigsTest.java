@@ -101,11 +101,38 @@ public class StoredConfigsTest extends PartitionFixture {
         assertTrue(waitsAt(10));
         assertTrue(waitsAt(10));
         assertEquals(1, reads.size());
-        reads.remove().run();
+        while (!reads.isEmpty()) reads.remove().run();
         assertFalse(waitsAt(10));
 
         follow(5, 102);
         assertTrue(waitsAt(10), "the answer is older than this leader");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"ID/:3:10, false", "ID/:5:30@1, true", ", true"})
+    public void anElectionWasReplacedOrRemoved(String entry, boolean waits) {
+        observeTwoEpochs(Map.of());
+        configure(Map.of("observer.broker.ids", "101", "observer.note.elected.0", "ID/:3:10"));
+        store(DEFAULTS, "observer.note.elected.0", entry);
+        storedConfigs = new ObserverStoredConfigs(LEADER, null, this::read, ObserverStoredConfigs.AT_ONCE);
+        assertEquals(waits, waitsAt(10));
+    }
+
+    @Test
+    public void questionsShareAReadThatHasNotBegun() {
+        Queue<Runnable> reads = new ArrayDeque<>();
+        storedConfigs = new ObserverStoredConfigs(LEADER, null, this::read, reads::add);
+        storedConfigs.hasPendingChange("a", false);
+        storedConfigs.hasPendingChange("b", false);
+        assertEquals(1, reads.size());
+
+        while (!reads.isEmpty()) reads.remove().run();
+        assertFalse(storedConfigs.hasPendingChange("c", false).isDone());
+        store(DEFAULTS, "observer.broker.ids", "");
+        configure(Map.of());
+        var answer = storedConfigs.hasPendingChange("d", false);
+        while (!reads.isEmpty()) reads.remove().run();
+        assertTrue(answer.join());
     }
 
     @Test
