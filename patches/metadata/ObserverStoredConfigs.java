@@ -3,7 +3,7 @@ package org.apache.kafka.metadata.observer;
 
 import org.apache.kafka.common.config.ConfigResource;
 import org.apache.kafka.common.config.TopicConfig;
-import org.apache.kafka.common.utils.ThreadUtils;
+import org.apache.kafka.common.utils.internals.ThreadUtils;
 
 import java.util.Map;
 import java.util.Objects;
