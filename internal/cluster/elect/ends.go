@@ -34,6 +34,7 @@ func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 	for _, t := range s.Topics {
 		topics[t.EncodedID()] = t.Name
 	}
+	latest := lo.KeyBy(note.Ends, func(end operate.LogEnd) kafka.PartitionID { return end.PartitionID })
 	stored := s.Observers.ElectedEnds()
 	for _, end := range stored {
 		id := kafka.PartitionID{Topic: topics[end.TopicID], Partition: end.Partition}
@@ -43,7 +44,8 @@ func settleElections(s *kafka.Snapshot, note *operate.Election) electedEnds {
 				continue
 			}
 			if p.Leader == end.Winner.Value && p.LeaderEpoch <= end.Epoch+epochsOfAnElection {
-				end.Winner = kafka.Value[int32]{}
+				// A stored entry may lack the last epoch.
+				end.Winner, end.LastEpoch = kafka.Value[int32]{}, latest[id].LastEpoch
 			}
 		}
 		key := partitionKey{end.TopicID, end.Partition}
