@@ -214,7 +214,7 @@ public final class ObserverTruncationGuard {
                 }
                 // Nothing proves that a leader's gap has had these records, so only an operator may delete them.
                 ObserverOldCopy.Check check = removesCommitted && !isGivenUp ? ObserverOldCopy.Check.NONE : ObserverOldCopy.Check.KEYS;
-                // Only accept-loss gives up the records after a compacted log's fork. An elected log may have them.
+                // An elected log can contain records beyond the fork, so the old copy ends there only after accept-loss.
                 log.empty(isAccepted && log.isCompacted() ? Math.min(from, fork()) : isGivenUp ? from : committed, check);
             }
             resume();
